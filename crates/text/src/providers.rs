@@ -9,7 +9,7 @@ use std::path::{Component, Path, PathBuf};
 
 const PROVIDERS: &str = "config.providers";
 const PACKAGE: &str = "org.apache.kafka.common.config.provider.";
-const ENABLED_CLASSES: &str = "-Dorg.apache.kafka.automatic.config.providers=";
+const ENABLED_CLASSES: &str = "org.apache.kafka.automatic.config.providers";
 const FILE_BYTES_MAX: usize = 1 << 20;
 /// What all references of one configuration may read together.
 const TOTAL_BYTES_MAX: usize = 16 << 20;
@@ -142,15 +142,13 @@ impl<'a> Providers<'a> {
             .get(&key)
             .ok_or_else(|| format!("{key} is not set"))?
             .trim();
-        for variable in ["KAFKA_OPTS", "JAVA_TOOL_OPTIONS", "JDK_JAVA_OPTIONS"] {
-            let options = (self.environment)(variable).unwrap_or_default();
-            let enabled = options
-                .split_whitespace()
-                .rev()
-                .find_map(|it| it.strip_prefix(ENABLED_CLASSES));
-            if enabled.is_some_and(|classes| !items(classes).any(|it| it == class)) {
-                return Err(format!("{ENABLED_CLASSES} in {variable} does not list its class"));
-            }
+        if let Some((variable, classes)) =
+            security::jvm::property_with_variable(&self.environment, ENABLED_CLASSES)
+            && !items(&classes).any(|it| it == class)
+        {
+            return Err(format!(
+                "-D{ENABLED_CLASSES} in {variable} does not list its class"
+            ));
         }
         Ok(class)
     }
@@ -316,7 +314,8 @@ mod tests {
             Ok([("client.id".into(), "gracchus-text".into())].into())
         );
         let mut providers = Providers::new(&settings);
-        providers.environment = |_| Some(format!("{ENABLED_CLASSES}none"));
+        providers.environment =
+            |name| (name == "KAFKA_OPTS").then(|| format!("\"-D{ENABLED_CLASSES}=none\""));
         assert!(
             providers
                 .resolve("${env:A}")

@@ -39,7 +39,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "share",
         ],
     ),
-    ("text", &["model"]),
+    ("text", &["model", "security"]),
     ("http-client", &["security"]),
     ("identity", &["text", "security", "http-client"]),
     ("transport", &["text", "model", "wire", "security", "identity"]),

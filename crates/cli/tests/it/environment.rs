@@ -513,3 +513,33 @@ fn a_zookeeper_block_starts_with_its_users_and_a_secured_controller() {
     let _node = container.start("server", &[block]).unwrap();
     container.assert_needs_password("SCRAM-SHA-256");
 }
+
+#[test]
+fn an_empty_volume_is_used_wherever_an_image_has_it() {
+    for dir in ["tmp/kraft-combined-logs", "data"] {
+        let container = Container::new();
+        std::fs::create_dir_all(container.path(dir).join("lost+found")).unwrap();
+        assert_eq!(container.node(&[CONFLUENT]).1.log_dirs, [container.path(dir)]);
+    }
+}
+
+#[test]
+fn a_mounted_file_does_not_get_bitnamis_single_replicas() {
+    let container = Container::new();
+    let replicas = |given: &Given| given.get("offsets.topic.replication.factor").map(str::to_owned);
+    assert_eq!(replicas(&container.node(&[BITNAMI]).0).as_deref(), Some("1"));
+    container.mount("bitnami/kafka/config/server.properties", "node.id=7");
+    let (given, _) = container.node(&[BITNAMI]);
+    assert_eq!(replicas(&given), None);
+    assert!(given.review().doubtful.concat().contains("overrides node.id"));
+}
+
+#[test]
+fn options_in_a_file_and_a_password_for_an_unnamed_controller_are_refused() {
+    for variable in ["KAFKA_OPTS_FILE", "KAFKA_CONTROLLER_PASSWORD"] {
+        let more = format!("KAFKA_CLIENT_PASSWORDS=hush\n{variable}=options");
+        let container = Container::new();
+        container.mount("options", "-Djavax.net.ssl.trustStore=x");
+        container.assert_refused("server", &[BITNAMI_SASL, &more], variable);
+    }
+}

@@ -75,13 +75,17 @@ impl Given {
         }
     }
 
+    pub(super) fn has_implied_controller(&self) -> bool {
+        matches!(self.origin(CONTROLLER_NAMES), None | Some(Origin::Chosen))
+            && self.mapped(CONTROLLER).is_none()
+    }
+
     /// A controller listener that the variables do not name is secured like the inter-broker listener, which had its job
     /// under ZooKeeper.
     pub(super) fn secure_implied_controller(&mut self) {
         let model = self.inter_broker_listener();
         let protocol = self.protocol(&model);
-        let is_named = !matches!(self.origin(CONTROLLER_NAMES), None | Some(Origin::Chosen));
-        if is_named || self.mapped(CONTROLLER).is_some() || protocol == SecurityProtocol::Plaintext {
+        if !self.has_implied_controller() || protocol == SecurityProtocol::Plaintext {
             return;
         }
         let map = self

@@ -15,7 +15,7 @@ use security::credential::ScramMechanism;
 use storage::MetaProperties;
 
 use super::access::STANDARD_AUTHORIZER;
-use super::given::{Given, Origin, ReadError};
+use super::given::{Given, Origin, Properties, ReadError};
 use super::listeners::invalid;
 use super::zookeeper;
 
@@ -58,7 +58,9 @@ impl Given {
         given.add_container_variables(variables.clone());
         if let Some(file) = given.mounted_file() {
             given = Given::in_file(&file)?;
+            let in_file = given.properties();
             given.add_container_variables(variables);
+            given.warn_of_overridden(&in_file);
         }
         given.add_overrides(overrides.iter().cloned());
         given.default_listeners();
@@ -109,6 +111,21 @@ impl Given {
         apache.or_else(|| self.bitnami_file("server.properties"))
     }
 
+    /// Bitnami's image uses a mounted file as it is, without its own defaults.
+    fn has_bitnami_defaults(&self) -> bool {
+        self.container.is_bitnami && self.mounted_file().is_none()
+    }
+
+    fn warn_of_overridden(&mut self, in_file: &Properties) {
+        for (key, value) in self.properties() {
+            if in_file.get(&key).is_some_and(|it| it.trim() != value.trim()) {
+                self.warn(format!(
+                    "a variable overrides {key} of the mounted server.properties"
+                ));
+            }
+        }
+    }
+
     fn bitnami_file(&self, name: &str) -> Option<PathBuf> {
         let mounted = self.environment.get("KAFKA_MOUNTED_CONF_DIR").map(PathBuf::from);
         let dirs = [
@@ -133,11 +150,14 @@ impl Given {
         if self.container.is_bitnami {
             volumes.reverse();
         }
-        let mut formatted = volumes.to_vec();
-        // Outside a container, these belong to a developer's own Kafka.
-        if self.has_container_variables() {
-            formatted.extend(["/tmp/kraft-combined-logs", "/tmp/kafka-logs"].map(|dir| self.rooted(dir)));
-        }
+        // Outside a container, these belong to a developer's own Kafka. The last is the volume of our image.
+        let others = ["/tmp/kraft-combined-logs", "/tmp/kafka-logs", "/data"].map(|dir| self.rooted(dir));
+        let others = if self.has_container_variables() {
+            &others[..]
+        } else {
+            &[]
+        };
+        let mut formatted = [&volumes, others].concat();
         formatted.retain(|dir| dir.join("meta.properties").exists());
         if let [first, second, ..] = formatted.as_slice() {
             let (first, second) = (first.display(), second.display());
@@ -147,6 +167,7 @@ impl Given {
             });
         }
         let mounted = volumes.iter().find(|dir| dir.parent().is_some_and(Path::exists));
+        let mounted = mounted.or_else(|| others.iter().find(|dir| is_new_volume(dir)));
         let chosen = formatted.first().or(mounted).unwrap_or(&volumes[0]);
         self.set_default("log.dirs", chosen.display().to_string());
     }
@@ -160,7 +181,7 @@ impl Given {
         let has_zookeeper = self.has_zookeeper();
         let is_single =
             !has_zookeeper && self.non_empty("process.roles").is_none() && self.quorum().count() <= 1;
-        if is_single || self.container.is_bitnami {
+        if is_single || self.has_bitnami_defaults() {
             OF_INTERNAL_TOPICS
                 .iter()
                 .for_each(|key| self.set_default(key, "1"));
@@ -228,6 +249,11 @@ impl Given {
     fn warn(&mut self, warning: String) {
         self.container.warnings.push(warning);
     }
+}
+
+fn is_new_volume(dir: &Path) -> bool {
+    dir.read_dir()
+        .is_ok_and(|entries| entries.flatten().all(|it| it.file_name() == "lost+found"))
 }
 
 /// A file in a directory that may not be entered counts, so that reading it fails and its settings are not passed over.

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use security::Secret;
 use security::credential::ScramMechanism;
 use security::jaas::{self, Sections, quoted};
-use transport::jvm;
+use security::jvm;
 
 use crate::config::given::Given;
 use crate::config::listeners::SecurityProtocol;
@@ -54,16 +54,15 @@ impl Given {
 
     /// Reads a JAAS file that is mounted, or named elsewhere than in `KAFKA_OPTS`, whose file every node reads.
     fn apply_jaas_file(&mut self) {
-        let named = jvm::OPTION_VARIABLES.into_iter().find_map(|variable| {
-            let mut options = self.environment.get(variable)?.split_whitespace().rev();
-            let path = options
-                .find_map(|it| it.split_once("-Djava.security.auth.login.config="))?
-                .1;
-            Some((
-                variable,
-                PathBuf::from(path.trim_matches(['=', '"', '\'']).trim_start_matches("file:")),
-            ))
-        });
+        let environment = |name: &str| self.environment.get(name).map(str::to_owned);
+        let named = jvm::property_with_variable(&environment, "java.security.auth.login.config").map(
+            |(variable, path)| {
+                (
+                    variable,
+                    PathBuf::from(path.trim_start_matches('=').trim_start_matches("file:")),
+                )
+            },
+        );
         let Some((source, path)) =
             named.or_else(|| Some(("kafka_jaas.conf", self.bitnami_file("kafka_jaas.conf")?)))
         else {
@@ -106,6 +105,10 @@ impl Given {
         let clients = self.take_clients();
         let broker = self.take_user("KAFKA_INTER_BROKER", "user");
         let controller = self.take_user("KAFKA_CONTROLLER", "controller_user");
+        if controller.is_some() && self.has_implied_controller() {
+            let why = "it would not protect the controller; name its listener in controller.listener.names, and map it to a SASL protocol";
+            self.refuse("KAFKA_CONTROLLER_PASSWORD", why);
+        }
         for listener in self.client_listeners() {
             let own = broker
                 .as_ref()

@@ -112,6 +112,8 @@ impl Given {
             }
         }
         // Unlike Kafka, that image demands client certificates by default.
-        self.set_default(CLIENT_AUTH, "required");
+        if self.has_bitnami_defaults() {
+            self.set_default(CLIENT_AUTH, "required");
+        }
     }
 }

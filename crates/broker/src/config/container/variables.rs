@@ -65,7 +65,7 @@ impl Given {
     /// As [`Given::add_variables`], with the further names that the images have.
     pub fn add_container_variables(&mut self, variables: impl IntoIterator<Item = (String, String)>) {
         let mut all = Environment::of(variables);
-        for name in OF_BITNAMI.iter().chain(&CLUSTER_IDS).chain(&["KAFKA_OPTS"]) {
+        for name in OF_BITNAMI.iter().chain(&CLUSTER_IDS) {
             let variable = format!("{name}_FILE");
             if let Some(value) = all
                 .take(&variable)
@@ -73,6 +73,12 @@ impl Given {
             {
                 all.0.insert((*name).to_owned(), value);
             }
+        }
+        if all.take("KAFKA_OPTS_FILE").is_some() {
+            self.refuse(
+                "KAFKA_OPTS_FILE",
+                "its options would be ignored; put them in KAFKA_OPTS",
+            );
         }
         self.container.is_bitnami = all.0.keys().any(|name| {
             name.starts_with("KAFKA_CFG_") || name == ALLOW_PLAINTEXT || OF_BITNAMI.contains(&name.as_str())
