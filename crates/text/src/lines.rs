@@ -1,6 +1,6 @@
 //! The lines of a stream as bytes, each up to a limit. Decoding is the job of [`crate::Decoder`].
 
-use std::io::{BufRead, ErrorKind};
+use std::io::{BufRead, Chain, Cursor, ErrorKind, Read as _};
 
 use crate::Error;
 
@@ -11,14 +11,15 @@ pub enum LineEnds {
     Any,
     /// LF or CRLF. Any other CR is data.
     Lf,
-    /// `Any` if the first buffer that has a line end has no LF, else `Lf`.
+    /// `Lf` if there is an LF within the limit of the first line, else `Any`.
     Detect,
 }
 
 /// Lines without their ends. After an error there are no more.
 #[derive(Debug)]
 pub struct Lines<R> {
-    source: R,
+    /// What detection has read ahead, and the rest.
+    source: Chain<Cursor<Vec<u8>>, R>,
     ends: LineEnds,
     bytes_max: usize,
     number: usize,
@@ -30,7 +31,7 @@ impl<R: BufRead> Lines<R> {
     /// Lines of up to `bytes_max` bytes each.
     pub fn new(source: R, ends: LineEnds, bytes_max: usize) -> Lines<R> {
         Lines {
-            source,
+            source: Cursor::new(Vec::new()).chain(source),
             ends,
             bytes_max,
             number: 0,
@@ -45,6 +46,16 @@ impl<R: BufRead> Lines<R> {
     }
 
     fn read_line(&mut self) -> Result<Option<Vec<u8>>, Error> {
+        if self.ends == LineEnds::Detect {
+            let (ahead, rest) = self.source.get_mut();
+            rest.take(self.bytes_max.saturating_add(2) as u64)
+                .read_until(b'\n', ahead.get_mut())?;
+            self.ends = if ahead.get_ref().ends_with(b"\n") {
+                LineEnds::Lf
+            } else {
+                LineEnds::Any
+            };
+        }
         let mut line = Vec::new();
         // One more for the CR of a CRLF.
         while line.len() <= self.bytes_max.saturating_add(1) {
@@ -59,11 +70,6 @@ impl<R: BufRead> Lines<R> {
             if std::mem::take(&mut self.after_cr) && buffer[0] == b'\n' {
                 self.source.consume(1);
                 continue;
-            }
-            if self.ends == LineEnds::Detect && buffer.contains(&b'\n') {
-                self.ends = LineEnds::Lf;
-            } else if self.ends == LineEnds::Detect && buffer.contains(&b'\r') {
-                self.ends = LineEnds::Any;
             }
             let end = match self.ends {
                 LineEnds::Lf => memchr::memchr(b'\n', buffer),

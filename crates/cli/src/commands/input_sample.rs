@@ -38,6 +38,7 @@ pub(super) fn as_text(start: &[u8]) -> Option<String> {
     // Almost any bytes are valid UTF-16, so that takes more evidence.
     let is_plausible = match start {
         [0xef, 0xbb, 0xbf, ..] => return Some(text.to_owned()),
+        [0xff, 0xfe, ..] | [0xfe, 0xff, ..] if text.contains(['\n', '\r']) => return Some(text.to_owned()),
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => text.contains(|it: char| it.is_ascii()),
         _ => !start.contains(&0) || text.contains(['\n', '\r']),
     };

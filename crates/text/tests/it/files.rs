@@ -59,6 +59,14 @@ fn binary_lines_pass_unchanged() {
 }
 
 #[test]
+fn a_cr_before_the_first_lf_is_data_however_the_input_arrives() {
+    assert_eq!(
+        lines(Decoder::new(ByteAtATime(b"MSH\rPID\nMSH\rPID\n"))),
+        [b"MSH\rPID"; 2]
+    );
+}
+
+#[test]
 fn a_short_line_is_returned_without_waiting_for_more() {
     struct Blocks;
     impl Read for Blocks {
