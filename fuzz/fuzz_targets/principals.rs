@@ -11,8 +11,6 @@ mod cipher;
 mod der;
 #[path = "../../crates/identity/src/gssapi/messages.rs"]
 mod messages;
-#[path = "../../crates/broker/src/pattern.rs"]
-mod pattern;
 #[path = "../../crates/broker/src/secured/principal.rs"]
 mod principal;
 #[path = "../../crates/identity/src/gssapi/rules.rs"]
@@ -27,7 +25,7 @@ fuzz_target!(|data: &[u8]| {
     let text = String::from_utf8_lossy(&data[..data.len().min(256)]);
     let Some((name, written)) = text.split_once('\n') else { return };
     if let Some(name) = name.strip_prefix('T') {
-        let made = principal::Rules::parse(written).and_then(|rules| rules.principal(name));
+        let made = principal::Rules::parse(written).ok().and_then(|rules| rules.principal(name));
         assert!(made.is_none_or(|it| it.starts_with("User:")));
     } else if let Some(name) = name.strip_prefix('K') {
         let written: Vec<String> = written.lines().map(str::to_owned).collect();

@@ -74,7 +74,11 @@ pub(crate) fn compile(
 /// How many places of a pattern each letter of a name may be tried at. A place behind parts of a fixed length is tried once
 /// a name, and does not count; one that `floats` is behind something like `.*`, and may be reached with any letter.
 fn width(part: &Hir, floats: bool) -> usize {
-    let varies = |part: &Hir| part.properties().minimum_len() != part.properties().maximum_len();
+    // Both lengths are unknown where a branch can never match.
+    let varies = |part: &Hir| {
+        let lengths = part.properties();
+        lengths.maximum_len().is_none() || lengths.minimum_len() != lengths.maximum_len()
+    };
     let own = usize::from(floats);
     match part.kind() {
         HirKind::Empty | HirKind::Look(_) | HirKind::Class(_) => own,
@@ -185,8 +189,9 @@ mod tests {
         }
         assert!(whole("[a-z0-9._-]{1,249}").is_some());
         for costly in [
-            "[ab]*a[ab]{30}(?:[ab]?){1500}[c-z]1",
-            "[ab]*a[ab]{2000}c",
+            "[ab]*a[ab]{30}(?:[ab]?){1000}[c-z]1",
+            "[ab]*a[ab]{1000}c",
+            r"(?:.*|[^\s\S])a[ab]{1000}",
             &"[ab]?".repeat(1_500),
             &format!(".*{}", "a".repeat(2_000)),
         ] {
