@@ -1,5 +1,7 @@
 //! A record as v3 has it, and the ways in which its key and its value can name a schema.
 
+use std::str::FromStr as _;
+
 use client::{Bytes, ProducerRecord, RecordHeader};
 use registry::Registry;
 use schemas::SchemaType;
@@ -155,9 +157,11 @@ impl Description {
         let format: Option<Format> = self
             .format
             .as_deref()
-            .map(str::parse)
-            .transpose()
-            .map_err(wrong)?;
+            .map(|name| {
+                Format::from_str(name)
+                    .map_err(|known| wrong(&format!("unknown `type` `{name:.40}`; {known}")))
+            })
+            .transpose()?;
         let names_subject = self.subject.is_some() || self.subject_name_strategy.is_some();
         let schema = match (format, &self.schema, self.schema_id, self.schema_version) {
             (Some(plain @ (Format::Binary | Format::Json | Format::Text)), None, None, None)

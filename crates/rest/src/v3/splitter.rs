@@ -25,7 +25,10 @@ impl Splitter {
                 _ if self.depth == 0 && byte != b'{' => {
                     return Err(Failure::new(
                         BAD_REQUEST,
-                        "send JSON objects, one after the other",
+                        format!(
+                            "found `{}` outside a record; send JSON objects, one after the other",
+                            byte.escape_ascii()
+                        ),
                     ));
                 }
                 _ if self.begun.len() >= JSON_BYTES_MAX => {

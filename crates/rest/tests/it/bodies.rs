@@ -58,11 +58,15 @@ async fn a_record_of_the_wrong_shape_is_named_and_nothing_is_written() {
         json | {"records":{"value":1}} | 422 | `records`
         json | {"records":[{"partition":0.5}]} | 422 | [0].partition
         json | {"records":[{}]}{"records":[{}]} | 400 | trailing
+        json | {"records":[{"value":NaN}]} | 400 | JSON has no NaN
+        json | /* a */ {"records":[{}]} | 400 | JSON has no comments
         json |  | 422 | `records`
         binary | {"records":[{"value":"YWJj\nZGVm\n"}]} | 400 | base64
         binary | {"records":[{"value":"hello, world!"}]} | 400 | base64
         records | {"records":[{"value":"x"}]} | 400 | `records`
         records | {"name":"x"} | 400 | `name`
+        records | [{}] | 400 | found `[`
+        records | {"value":{"type":"TEXT","data":"x"}} | 400 | `TEXT`
         records | {"id":7} | 400 | `id`
         records | {"value":{"type":"JSON","value":1}} | 400 | value: unknown field `value`
         records | {"value":"x"} | 400 | expected an object with `data`

@@ -46,20 +46,44 @@ pub fn decode(body: &[u8]) -> Result<Cow<'_, str>, Refusal> {
 pub fn parse<'a, T: Deserialize<'a>>(what: &str, json: &'a str) -> Result<T, Refusal> {
     let mut reader = serde_json::Deserializer::from_str(json);
     let parsed = serde_path_to_error::deserialize(Strict::new(&mut reader));
-    let parsed = parsed.map_err(|error| refusal(what, error.inner(), &error.to_string()))?;
+    // The path ends in `.?` where a key is refused.
+    let parsed = parsed.map_err(|error| {
+        refusal(
+            what,
+            json,
+            error.inner(),
+            &error.to_string().replacen(".?: ", ": ", 1),
+        )
+    })?;
     reader
         .end()
-        .map_err(|error| refusal(what, &error, &error.to_string()))?;
+        .map_err(|error| refusal(what, json, &error, &error.to_string()))?;
     Ok(parsed)
 }
 
-fn refusal(what: &str, error: &serde_json::Error, reason: &str) -> Refusal {
+/// Names what people put into JSON that it does not allow. The text itself is not quoted, since it may be a password.
+fn hint(json: &str, error: &serde_json::Error) -> Option<&'static str> {
+    const HINTS: [(&str, &str); 6] = [
+        ("/", "; JSON has no comments"),
+        ("#", "; JSON has no comments"),
+        ("```", "; remove the Markdown fence"),
+        ("'", "; JSON strings take double quotes"),
+        ("NaN", "; JSON has no NaN"),
+        ("Infinity", "; JSON has no Infinity"),
+    ];
+    let line = json.lines().nth(error.line().checked_sub(1)?)?;
+    let rest = line.get(error.column().checked_sub(1)?..)?;
+    HINTS.iter().find(|it| rest.starts_with(it.0)).map(|it| it.1)
+}
+
+fn refusal(what: &str, json: &str, error: &serde_json::Error, reason: &str) -> Refusal {
+    let hint = hint(json, error).unwrap_or_default();
     let status = match error.is_data() {
         true => StatusCode::UNPROCESSABLE_ENTITY,
         false => StatusCode::BAD_REQUEST,
     };
     Refusal::new(
         status,
-        format!("{what} cannot be read: {reason:.MESSAGE_CHARS_MAX$}"),
+        format!("{what} cannot be read: {reason:.MESSAGE_CHARS_MAX$}{hint}"),
     )
 }
