@@ -1,5 +1,5 @@
 // A field that reads a file as text, and offers its exact bytes instead.
-import { useState } from "react";
+import { useEffect, useRef, useState } from "react";
 import { base64Of, readBytes, textOf } from "../files";
 import { Field, Notice } from "../ui";
 
@@ -12,6 +12,10 @@ interface Props {
 
 export function FileField({ label, onText, onBytes }: Props) {
   const [{ content, problem }, setRead] = useState<{ content?: Uint8Array; problem?: string }>({});
+  const field = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    if (problem) field.current?.scrollIntoView({ block: "nearest" });
+  }, [problem]);
   const read = async (file?: File) => {
     if (!file) return setRead({});
     let content;
@@ -29,12 +33,7 @@ export function FileField({ label, onText, onBytes }: Props) {
     setRead({});
   };
   return (
-    <div
-      className="stack"
-      ref={(element) =>
-        void (problem && element?.contains(document.activeElement) && element.scrollIntoView({ block: "nearest" }))
-      }
-    >
+    <div className="stack" ref={field}>
       <Field label={label}>
         {(link) => <input {...link} type="file" onChange={(event) => read(event.target.files?.[0])} />}
       </Field>
