@@ -107,7 +107,6 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
         );
     }
     let format = args.format(partitions);
-    let source = args.source(&format, &config, &input);
     let (file, progress) = match &args.resume {
         Some(path) => {
             let (file, progress) = ProgressFile::open(path, args.way(&topic))?;
@@ -115,6 +114,7 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
         }
         None => (None, Progress::default()),
     };
+    let source = args.source(&format, &config, &input, file.as_ref());
     if args.value.is_none() {
         check_file(
             &input,
@@ -181,10 +181,19 @@ impl ProduceArgs {
         }
     }
 
-    fn source(&self, format: &LineFormat, config: &ProducerConfig, input: &File) -> Source {
+    fn source(
+        &self,
+        format: &LineFormat,
+        config: &ProducerConfig,
+        input: &File,
+        kept: Option<&ProgressFile>,
+    ) -> Source {
         let extension = self.file.as_ref().and_then(|path| path.extension());
         Source {
-            input: self.input,
+            input: match self.input {
+                Input::Text if kept.is_some_and(|it| it.predates_decoding) => Input::Raw,
+                other => other,
+            },
             max_request_size: config.max_request_size,
             key_separator: format.key_separator.clone(),
             csv_separator: self.csv_separator,

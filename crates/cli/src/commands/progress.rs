@@ -259,13 +259,19 @@ impl Way {
 pub(crate) struct ProgressFile {
     path: PathBuf,
     way: Way,
+    /// Whether version 0.1.0 began it, which did not decode text: the rest must be cut into the same lines.
+    pub(super) predates_decoding: bool,
 }
 
 impl ProgressFile {
     /// Opens it; where there is none yet, nothing is written.
     pub(crate) fn open(path: &Path, way: Way) -> anyhow::Result<(ProgressFile, Progress)> {
         let path = path.to_owned();
-        let file = ProgressFile { path, way };
+        let mut file = ProgressFile {
+            path,
+            way,
+            predates_decoding: false,
+        };
         let name = file.path.display();
         let text = match text::read(&file.path, PLAN_BYTES_MAX).map_err(|error| error.cause) {
             Ok(text) => text,
@@ -285,6 +291,7 @@ impl ProgressFile {
         file.way
             .check(&way)
             .map_err(|reason| anyhow::anyhow!("{name} {reason}"))?;
+        file.predates_decoding = progress.last_line() > 0 && value["decodes_text"].as_bool() != Some(true);
         Ok((file, progress))
     }
 
@@ -308,8 +315,10 @@ impl ProgressFile {
             topic_id,
             input,
         } = &self.way;
-        let content =
-            json!({ "topic": topic, "topic_id": topic_id, "input": input, "written": progress.to_json() });
+        let content = json!({
+            "topic": topic, "topic_id": topic_id, "input": input, "decodes_text": !self.predates_decoding,
+            "written": progress.to_json(),
+        });
         // A bare name has no folder that could be synced.
         std::path::absolute(&self.path)
             .and_then(|path| disk.replace(&path, format!("{content}\n").as_bytes()))
@@ -406,6 +415,7 @@ mod tests {
     #[test]
     fn progress_that_was_saved_outlives_a_power_cut() {
         let file = ProgressFile {
+            predates_decoding: false,
             path: PathBuf::from("/progress"),
             way: Way {
                 topic: "a".to_owned(),

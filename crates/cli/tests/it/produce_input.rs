@@ -193,6 +193,22 @@ fn csv_is_written_as_it_arrives_and_can_be_resumed() {
 }
 
 #[test]
+fn progress_of_version_0_1_resumes_with_the_lines_that_it_counted() {
+    let dev = Dev::start();
+    let path = dev.folder.path().join("progress");
+    let line = ["produce", "t", "--resume", path.to_str().unwrap()];
+    dev.run(&line).ok();
+    let mut progress: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+    // What that version saved after the first three lines.
+    progress.as_object_mut().unwrap().remove("decodes_text");
+    progress["written"] = serde_json::json!({ "lines": [[1, 3, 3, 3_453_373_272_571_901_001_u64]] });
+    std::fs::write(&path, progress.to_string()).unwrap();
+    for message in ["wrote 1 record to t; 3 were", "wrote 0 records to t; 4 were"] {
+        assert_says(&dev.run_from(&line, b"\xef\xbb\xbfa\nb\n\nc\n"), 0, message);
+    }
+}
+
+#[test]
 fn an_input_larger_than_the_read_ahead_is_written_whole() {
     let input = format!("{}\n", "x".repeat(500_000)).repeat(40);
     assert_says(
