@@ -5,16 +5,25 @@ use std::path::Path;
 use serde_json::Value;
 
 /// Plans, offset files and progress files: enough for 300,000 partitions.
-pub(crate) const PLAN_BYTES_MAX: usize = 32 << 20;
+const PLAN_BYTES_MAX: usize = 32 << 20;
 /// Seed and payload files.
 const SAMPLE_BYTES_MAX: usize = 256 << 20;
+/// A pipe has no size: it must be read up to the limit to be refused.
+const PIPE_BYTES_MAX: usize = 8 << 20;
 
-/// The limit for a file of sample records. A pipe has a lower one: it must be read up to the limit to be refused.
+pub(crate) fn plan_bytes_max(path: impl AsRef<Path>) -> usize {
+    if path.as_ref().is_file() {
+        PLAN_BYTES_MAX
+    } else {
+        PIPE_BYTES_MAX
+    }
+}
+
 pub(crate) fn sample_bytes_max(path: &Path) -> usize {
     if path.is_file() {
         SAMPLE_BYTES_MAX
     } else {
-        PLAN_BYTES_MAX
+        PIPE_BYTES_MAX
     }
 }
 

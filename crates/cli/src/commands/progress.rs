@@ -11,7 +11,7 @@ use anyhow::Context as _;
 use serde_json::{Value, json};
 use storage::{Disk, RealDisk};
 
-use super::files::PLAN_BYTES_MAX;
+use super::files::plan_bytes_max;
 
 /// The source that the lines of an input are.
 const LINES: &str = "lines";
@@ -273,7 +273,7 @@ impl ProgressFile {
             predates_decoding: false,
         };
         let name = file.path.display();
-        let text = match text::read(&file.path, PLAN_BYTES_MAX).map_err(|error| error.cause) {
+        let text = match text::read(&file.path, plan_bytes_max(&file.path)).map_err(|error| error.cause) {
             Ok(text) => text,
             Err(text::Error::Io(error)) if error.kind() == std::io::ErrorKind::NotFound => {
                 file.save(&Progress::default())?;

@@ -7,7 +7,7 @@ use model::TopicPartition;
 use text::csv::Rows;
 
 use super::options::{Misuse, Parsed};
-use crate::commands::files::PLAN_BYTES_MAX;
+use crate::commands::files::plan_bytes_max;
 
 /// A group id has at most 32 KiB.
 const ROW_BYTES_MAX: usize = 64 << 10;
@@ -37,7 +37,7 @@ impl OffsetFile {
             return Ok(OffsetFile::default());
         };
         let bytes =
-            text::read_bytes(path, PLAN_BYTES_MAX).map_err(|error| Misuse::plain(error.to_string()))?;
+            text::read_bytes(path, plan_bytes_max(path)).map_err(|error| Misuse::plain(error.to_string()))?;
         let file =
             OffsetFile::parse(&bytes, groups).map_err(|error| Misuse::plain(format!("{path}: {error:#}")))?;
         let missing: Vec<_> = groups.iter().filter(|group| file.of(group).is_none()).collect();

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use std::str::FromStr;
 
 use crate::commands::client_keys;
-use crate::commands::files::{PLAN_BYTES_MAX, Shape};
+use crate::commands::files::{Shape, plan_bytes_max};
 
 /// Flags that every script has.
 const COMMON: [Flag; 2] = [
@@ -391,7 +391,7 @@ impl Parsed {
     /// The JSON file that a flag names, as UTF-8. Kafka ignores unknown fields, so they are only warned about.
     pub(crate) fn file(&self, name: &str, shape: Shape) -> anyhow::Result<Vec<u8>> {
         let path = self.require(name)?;
-        let json = text::read(path, PLAN_BYTES_MAX)
+        let json = text::read(path, plan_bytes_max(path))
             .map_err(|error| anyhow::anyhow!("Unable to read file {path}: {}", error.cause))?;
         if let Some(unknown) = shape.unknown_field(&json) {
             eprintln!("warning: {path}: ignoring {unknown}");

@@ -163,7 +163,11 @@ fn huge_and_endless_files_are_refused_with_their_limit() {
         ),
     ] {
         assert_says(&call(&dev, line), code, limit);
-        assert_says(&call(&dev, &line.replace("FILE", "/dev/zero")), code, limit);
+        assert_says(
+            &call(&dev, &line.replace("FILE", "/dev/zero")),
+            code,
+            &limit.replace("32 MiB", "8 MiB"),
+        );
     }
     let long_line = "a".repeat(9 << 20);
     assert_says(

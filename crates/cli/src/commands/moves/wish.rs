@@ -14,7 +14,7 @@ use views::partitions::{Described, described, topics_of};
 use super::places::disks_of;
 use super::placing::{Placing, Racks};
 use super::plan::{Assignment, Plan, repeated};
-use crate::commands::files::{PLAN_BYTES_MAX, Shape};
+use crate::commands::files::{Shape, plan_bytes_max};
 use crate::commands::partition::{Selected, selected};
 use crate::failure::Usage;
 
@@ -67,7 +67,7 @@ impl Wish {
 
     fn in_file(&self) -> anyhow::Result<Option<Plan>> {
         let Some(file) = &self.plan else { return Ok(None) };
-        let json = text::read(file, PLAN_BYTES_MAX)?;
+        let json = text::read(file, plan_bytes_max(file))?;
         if let Some(unknown) = Shape::REASSIGNMENT.unknown_field(&json) {
             return Err(Usage(format!("{}: {unknown}", file.display())).into());
         }
