@@ -46,13 +46,29 @@ pub(super) fn objects<'a>(
             header.line
         ));
     }
+    // In `id, name` the blank belongs to the separator.
+    let is_spaced = header
+        .fields
+        .iter()
+        .skip(1)
+        .all(|name| name.is_empty() || name.starts_with(' '));
     Ok(Box::new(rows.map(move |row| {
-        let row = row?;
+        let mut row = row?;
         if row.fields == header.fields {
             warn(&format!(
                 "line {} repeats the header row, and is written as a record",
                 row.line
             ));
+        }
+        for field in row.fields.iter_mut().skip(1) {
+            if is_spaced && field.starts_with(' ') {
+                field.remove(0);
+                ensure!(
+                    !field.starts_with('"'),
+                    "line {}: remove the blank before the opening quote",
+                    row.line
+                );
+            }
         }
         let object = object(&names, &row.fields, &source).with_context(|| {
             format!(
@@ -69,7 +85,7 @@ fn object(names: &[String], fields: &[String], source: &Source) -> anyhow::Resul
         let has_name = names.get(at).is_some_and(|name| !name.is_empty());
         ensure!(
             has_name || field.trim().is_empty(),
-            "column {} has a value but no name",
+            "column {} has a value but no name (the header must be the first row)",
             at + 1
         );
     }

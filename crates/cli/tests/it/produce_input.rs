@@ -110,6 +110,7 @@ fn each_csv_row_becomes_a_json_object() {
     let objects = r#"k={"id":"1","name":"Zoë","note":"two\nlines"}|k={"id":"2","name":"Bob","note":"a, b"}|"#;
     check(&[
         ("-k k -i csv", excel.as_bytes(), objects.as_bytes(), ""),
+        ("-k k -i csv", b"a, b\n1, x\n", br#"k={"a":"1","b":"x"}|"#, ""),
         ("-k k -i csv", &utf16(excel), objects.as_bytes(), ""),
         (
             "-k k -i csv --null -",
