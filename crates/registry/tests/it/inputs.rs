@@ -43,6 +43,12 @@ fn descriptors_of_editions_and_well_known_types_are_accepted() {
 }
 
 #[test]
+fn a_single_extension_number_may_have_options() {
+    let text = "\nmessage M {\n  extensions 5 [verification = UNVERIFIED];\n}\n";
+    assert_eq!(Parsed::new(&resolved(Protobuf, text)).unwrap().canonical(), text);
+}
+
+#[test]
 fn records_keep_the_declared_names_of_clashing_symbols_and_fields() {
     let text = "syntax = 'proto3'; package p; import 'path/other.proto'; enum F { NONE = 0; ONE = 2; }
         message M { E e = 1; F f = 2; H h = 3; int32 user_id = 4; int32 userId = 5; google.type.Date d = 6; p.F g = 7;

@@ -81,7 +81,9 @@ fn parsable<'a>(token: &'a str, before: &[&str], next: Option<&str>) -> Cow<'a, 
     let is_whole = !token.starts_with('0') && token.bytes().all(|byte| byte.is_ascii_digit());
     match before {
         _ if token.starts_with(['"', '\'']) => token.replace('\0', "\\000").into(),
-        // It prints the default of bytes without quotes.
+        // The parser expects options only after a range.
+        [.., "extensions" | ","] if is_whole && next == Some("[") => format!("{token} to {token}").into(),
+        // Confluent prints the default of bytes without quotes.
         [.., "bytes", _, "=", _, "[", "default", "="] if token == "]" => "\"\"]".into(),
         [.., "bytes", _, "=", _, "[", "default", "="] if is_name(token) || is_whole => {
             format!("\"{token}\"").into()
