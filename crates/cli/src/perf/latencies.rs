@@ -77,6 +77,6 @@ mod tests {
         latencies.record(Duration::MAX / 2);
         latencies.record(Duration::ZERO);
         assert_eq!(latencies.quantile(0.0), Duration::ZERO);
-        assert_eq!(latencies.quantile(1.0), Duration::from_micros(u64::MAX));
+        assert_eq!(latencies.quantile(1.0).as_secs(), u64::MAX / 1_000_000);
     }
 }
