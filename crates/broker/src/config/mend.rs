@@ -56,6 +56,8 @@ impl Given {
         fixes.retain(|key, _| is_in_reach(key));
         // Carried over from `host.name` and `port`, it may still lack the controller's listener.
         let mut settled: BTreeSet<String> = fixes.keys().filter(|key| *key != "listeners").cloned().collect();
+        let misspelt = self.misspelt_address();
+        settled.extend(misspelt.iter().map(|_| "listeners".to_owned()));
         // What is mended can bring up something else, and each key is mended once at most.
         let left = loop {
             let properties = with(self.properties(), &fixes);
@@ -70,7 +72,7 @@ impl Given {
             });
             let found: BTreeMap<_, _> = found.collect();
             if found.is_empty() {
-                break mistakes.iter().cloned().collect();
+                break misspelt.into_iter().chain(mistakes.iter().cloned()).collect();
             }
             settled.extend(found.keys().cloned());
             fixes.extend(found);
@@ -86,6 +88,24 @@ impl Given {
                 .collect(),
             left,
         }
+    }
+
+    /// An unknown key that may have been meant to restrict the address. The default listener would take every address instead.
+    fn misspelt_address(&self) -> Option<ConfigError> {
+        let is_address = |name: &str| {
+            ["listen", "listn", "host", "bind"]
+                .iter()
+                .any(|it| name.to_lowercase().starts_with(it))
+        };
+        let mut unknown = self.review().unknown.into_iter();
+        let key = unknown.find(|it| {
+            self.non_empty("listeners").is_none() && retired(&it.name).is_none() && is_address(&it.name)
+        })?;
+        Some(super::listeners::invalid(
+            &key.name,
+            "***",
+            "unknown key; the address to listen on belongs in `listeners`",
+        ))
     }
 }
 

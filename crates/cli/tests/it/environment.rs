@@ -228,7 +228,7 @@ fn a_plaintext_block_of_each_image_formats_once_and_keeps_its_records() {
         drop(node);
         container.assert_refused(
             "server",
-            &[block, "CLUSTER_ID=other"],
+            &[&block.replace(ID, "other")],
             &format!("{dir} belongs to cluster {ID}"),
         );
         let node = container.start("server", &[block]).unwrap();
@@ -317,6 +317,7 @@ fn a_security_variable_that_cannot_be_honoured_stops_the_start_before_the_format
             "KAFKA_CLIENT_PASSWORDS",
         ),
         ("PLAINTEXT", SSL_FILES, "KAFKA_SSL_KEYSTORE_FILENAME"),
+        ("PLAINTEXT", "KAFKA_CLUSTER_ID=other", "names another cluster"),
         (
             "PLAINTEXT",
             "ALLOW_PLAINTEXT_LISTENER=no",
@@ -542,4 +543,13 @@ fn options_in_a_file_and_a_password_for_an_unnamed_controller_are_refused() {
         container.mount("options", "-Djavax.net.ssl.trustStore=x");
         container.assert_refused("server", &[BITNAMI_SASL, &more], variable);
     }
+}
+
+#[test]
+fn client_users_are_refused_if_only_the_controller_uses_sasl() {
+    let more = "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=CONTROLLER:SASL_PLAINTEXT,PLAINTEXT:PLAINTEXT
+        KAFKA_CFG_SASL_MECHANISM_CONTROLLER_PROTOCOL=PLAIN
+        KAFKA_CONTROLLER_PASSWORD=hush
+        KAFKA_CLIENT_PASSWORDS=hush";
+    Container::new().assert_refused("server", &[BITNAMI, more], "no client listener uses SASL");
 }

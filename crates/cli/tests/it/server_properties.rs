@@ -196,3 +196,29 @@ fn a_resolved_secret_is_in_no_error_and_no_answer() {
     }
     container.client("config set --broker 1 num.io.threads=9").ok();
 }
+
+#[test]
+fn a_scram_password_comes_from_a_provider() {
+    let container = Container::new();
+    let users = "KAFKA_CLIENT_USERS=alice\nKAFKA_CLIENT_PASSWORDS=${env:SECRET}";
+    let _node = container
+        .start("server", &[APACHE, PROVIDERS, &secured("SASL_PLAINTEXT"), users])
+        .unwrap();
+    container.assert_needs_password("SCRAM-SHA-256");
+}
+
+#[test]
+fn a_fix_writes_no_listener_beside_a_misspelt_address() {
+    for line in ["listener=PLAINTEXT://$0", "hostname=127.0.0.1"] {
+        let container = with_file(line);
+        let done = container.run("config check --fix f", &[]);
+        assert!(
+            done.code == 2 && done.out.contains("belongs in `listeners`"),
+            "{done:?}"
+        );
+        assert_eq!(
+            Given::in_file(&container.path("f")).unwrap().get("listeners"),
+            None
+        );
+    }
+}

@@ -23,7 +23,7 @@ impl Given {
     pub(super) fn default_listeners(&mut self) {
         let is_unconfigured =
             !self.container.is_bitnami && self.properties().keys().all(|key| broker_key(key).is_none());
-        if is_unconfigured && self.cluster_id().is_none() {
+        if is_unconfigured && self.cluster_id().is_none() && self.legacy_listeners().is_empty() {
             // Nothing suggests a container, so the network is not trusted.
             self.set_default("listeners", "PLAINTEXT://localhost:9092");
         }

@@ -103,6 +103,16 @@ impl Given {
 
     fn apply_users(&mut self) {
         let clients = self.take_clients();
+        let listeners = self.client_listeners();
+        if !clients.is_empty()
+            && !listeners.is_empty()
+            && !listeners.iter().any(|it| self.protocol(it).has_sasl())
+        {
+            self.refuse(
+                PASSWORDS,
+                "no client listener uses SASL, so clients would need no password",
+            );
+        }
         let broker = self.take_user("KAFKA_INTER_BROKER", "user");
         let controller = self.take_user("KAFKA_CONTROLLER", "controller_user");
         if controller.is_some() && self.has_implied_controller() {
@@ -186,11 +196,21 @@ impl Given {
     }
 
     fn add_scram(&mut self, mechanism: &str, users: &[User]) {
-        if let Some(mechanism) = ScramMechanism::from_name(mechanism) {
-            let users = users
-                .iter()
-                .map(|(name, password)| (mechanism, name.clone(), Secret::new(password.as_str())));
-            self.container.scram_users.extend(users);
+        let Some(mechanism) = ScramMechanism::from_name(mechanism) else {
+            return;
+        };
+        // These are no settings, so nothing else resolves their references.
+        let settings = self.properties();
+        let mut providers = text::providers::Providers::new(&settings);
+        for (name, password) in users {
+            match (providers.resolve(name), providers.resolve(password)) {
+                (Ok(name), Ok(password)) => {
+                    self.container
+                        .scram_users
+                        .push((mechanism, name, Secret::new(password)))
+                }
+                (Err(error), _) | (_, Err(error)) => self.refuse("config.providers", error.to_string()),
+            }
         }
     }
 

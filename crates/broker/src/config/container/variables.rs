@@ -91,6 +91,17 @@ impl Given {
                 all.0.insert(new.to_owned(), value);
             }
         }
+        let ids = Vec::from_iter(
+            CLUSTER_IDS
+                .into_iter()
+                .filter_map(|name| Some((name, all.get(name)?.trim()))),
+        );
+        if let Some(pair) = ids.windows(2).find(|pair| pair[0].1 != pair[1].1) {
+            self.refuse(
+                pair[1].0,
+                format!("{} names another cluster; remove one of them", pair[0].0),
+            );
+        }
         self.add_variables(all.0);
         self.container.initial_controllers = self.take("KAFKA_INITIAL_CONTROLLERS");
         let skips = self.take("KAFKA_SKIP_KRAFT_STORAGE_INIT").unwrap_or_default();
