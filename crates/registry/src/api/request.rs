@@ -44,6 +44,7 @@ impl Request {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             pairs.push((decode(name)?, decode(value)?));
         }
+        refuse_misspelt_fields(&body)?;
         unquote_numbers(&mut body);
         if let Some(Value::Array(references)) = body.get_mut("references") {
             references.iter_mut().for_each(unquote_numbers);
@@ -146,6 +147,34 @@ impl Request {
             version: integer("version")?.unwrap_or(0).max(LATEST),
         })
     }
+}
+
+/// Newer clients send fields that are unknown here, so only those that resemble a missing known one are refused.
+fn refuse_misspelt_fields(body: &Value) -> Result<(), Fault> {
+    const KNOWN: [&str; 7] = [
+        "schemaType",
+        "references",
+        "metadata",
+        "ruleSet",
+        "compatibility",
+        "compatibilityGroup",
+        "normalize",
+    ];
+    let names = body.as_object().into_iter().flat_map(|it| it.keys());
+    for name in names.filter(|it| it.len() < 32).take(100) {
+        let resembles = |known: &&str| strsim::levenshtein(&name.to_lowercase(), &known.to_lowercase()) <= 2;
+        if let Some(meant) = KNOWN
+            .into_iter()
+            .filter(|it| body.get(it).is_none())
+            .find(resembles)
+        {
+            return Err(Fault::new(
+                422,
+                format!("unknown field `{name}`; did you mean `{meant}`?"),
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Confluent's registry reads `"1"` as 1, and templates of deployment tools rely on it.

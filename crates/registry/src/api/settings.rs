@@ -127,7 +127,7 @@ fn not_configured(code: u32, scope: &str, what: &str) -> Fault {
     )
 }
 
-/// The settings of a body, as they are stored. Those that mean nothing here are passed over.
+/// The settings of a body, as they are stored. Those that mean nothing here are passed over, unless there is no other.
 fn changes(body: &Config) -> Result<Config, Fault> {
     let mut changes = Config::new();
     for (name, given) in body {
@@ -159,6 +159,14 @@ fn changes(body: &Config) -> Result<Config, Fault> {
             _ => continue,
         };
         changes.insert(name.clone(), value);
+    }
+    if changes.is_empty()
+        && let Some((name, _)) = body.iter().find(|(_, it)| !it.is_null())
+    {
+        return Err(Fault::new(
+            422,
+            format!("unknown field `{name:.100}`; the level is set with `compatibility`"),
+        ));
     }
     Ok(changes)
 }

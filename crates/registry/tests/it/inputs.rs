@@ -146,3 +146,49 @@ async fn a_body_may_have_a_byte_order_mark_and_quoted_numbers() {
     );
     assert_eq!(it.ask("GET /subjects/100%/versions").await, "E400");
 }
+
+#[test]
+fn a_comment_ends_with_its_line_whatever_ends_lines() {
+    for end in ["\n", "\r\n", "\r"] {
+        let text = format!("message A {{}}{end}// c{end}message M {{}}{end}");
+        assert!(
+            Parsed::new(&resolved(Protobuf, &text))
+                .unwrap()
+                .canonical()
+                .contains("message M")
+        );
+    }
+}
+
+#[tokio::test]
+async fn a_misspelt_field_is_named_and_one_of_a_newer_client_is_passed_over() {
+    let brokers = TestCluster::start().unwrap();
+    let it = node(&brokers);
+    for (request, body, field) in [
+        (
+            "PUT /config",
+            json!({"compatibilityLevel": "FULL"}),
+            "`compatibilityLevel`",
+        ),
+        (
+            "PUT /config/s",
+            json!({"compatability": "FULL", "normalize": true}),
+            "`compatability`",
+        ),
+        (
+            "POST /subjects/s/versions",
+            with(record("a"), "schema_type", json!("JSON")),
+            "`schema_type`",
+        ),
+    ] {
+        let answer = crate::confluent::call(&it, request, &body).await;
+        assert!(
+            answer["error_code"] == 422 && answer.to_string().contains(field),
+            "{answer}"
+        );
+    }
+    assert_eq!(
+        it.register("s", with(record("a"), "schemaTags", json!([]))).await,
+        1
+    );
+}

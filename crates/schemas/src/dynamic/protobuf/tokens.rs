@@ -10,10 +10,15 @@ const TOKENS_MAX: usize = 200_000;
 /// The words, numbers, quoted strings and signs of Protobuf's text, without its comments. A dot is part of a word.
 pub fn proto_tokens(text: &str) -> Result<Vec<&str>, String> {
     let (mut tokens, mut rest) = (Vec::new(), text.trim_start_matches('\u{feff}').trim_start());
+    let line_end = if rest.trim_end().contains('\n') {
+        '\n'
+    } else {
+        '\r'
+    };
     while let Some(first) = rest.chars().next() {
         let is_word = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '.');
         let (length, is_token) = match first {
-            _ if first == '#' || rest.starts_with("//") => (rest.find('\n').unwrap_or(rest.len()), false),
+            _ if first == '#' || rest.starts_with("//") => (rest.find(line_end).unwrap_or(rest.len()), false),
             _ if rest.starts_with("/*") => (rest[2..].find("*/").ok_or("a comment has no end")? + 4, false),
             '"' | '\'' => (
                 quoted(rest.as_bytes()).ok_or("a string does not end in its line")?,
