@@ -14,12 +14,13 @@ use client::{
 use futures_util::stream;
 use schemas::dynamic::Style;
 use serde_json::{Value, json};
+use text::regex::{Alphabet, Dialect, translate};
 use web::Costly;
 
 use super::requests::{Commit, Creation, Partitions, Seek, Subscription};
 use crate::call::{Answer, Call, escaped, no_content, ok};
 use crate::failure::{
-    BAD_SETTING, Failure, ILLEGAL_STATE, KAFKA_ERROR, RETRIABLE, UNPROCESSABLE, WRONG_FORMAT,
+    BAD_REQUEST, BAD_SETTING, Failure, ILLEGAL_STATE, KAFKA_ERROR, RETRIABLE, UNPROCESSABLE, WRONG_FORMAT,
 };
 use crate::format::Format;
 use crate::instances::{Instance, Interest, Name, Turn};
@@ -138,6 +139,12 @@ fn check_topic(topic: &str) -> Result<(), Failure> {
     }
 }
 
+/// A pattern of Java for the client's linear-time engine: one from the network must not backtrack.
+fn translated(pattern: &str) -> Result<String, Failure> {
+    translate(pattern, Dialect::Java, Alphabet::Ascii)
+        .map_err(|cause| Failure::new(BAD_REQUEST, format!("invalid `topic_pattern`: {cause}")))
+}
+
 pub(super) async fn subscribe(call: &Call) -> Answer {
     let request: Subscription = call.json().await?;
     let instance = &mut turn(call).await?.0;
@@ -146,7 +153,7 @@ pub(super) async fn subscribe(call: &Call) -> Answer {
             if pattern.len() > NAME_BYTES_MAX {
                 return Err(Failure::new(UNPROCESSABLE, "a pattern has 512 bytes at most"));
             }
-            instance.consumer().subscribe_pattern(&pattern)?;
+            instance.consumer().subscribe_pattern(&translated(&pattern)?)?;
             Interest::Pattern
         }
         (topics, None, Interest::Nothing | Interest::Topics(_)) => {

@@ -93,3 +93,24 @@ async fn an_instance_seeks_by_offset_and_time_and_names_fields_of_other_routes()
     );
     assert_eq!(create("").await.status, 200);
 }
+
+#[tokio::test]
+async fn a_topic_pattern_has_javas_syntax() {
+    let Scene { http, .. } = &scene();
+    create_topic(http, "a.b", 1).await;
+    produce(http, "a.b", 0..1, 1).await;
+    let path = instance(
+        http,
+        "g",
+        json!({"format": "json", "auto.offset.reset": "earliest"}),
+    )
+    .await;
+    done(
+        http,
+        "POST",
+        &format!("{path}/subscription"),
+        json!({"topic_pattern": r"\Qa.\E\p{Lower}"}),
+    )
+    .await;
+    eventually(async || fetch(http, &path, "").await[0]["topic"] == "a.b").await;
+}
