@@ -73,13 +73,14 @@ impl<R: Read> Rows<R> {
         let (line, bytes_max) = (self.lines.number(), self.bytes_max);
         let parser = self.parser.get_or_insert_with(|| parser(detect_separator(&text)));
         let (mut fields, mut field, mut row_bytes) = (Vec::new(), Vec::new(), 0);
-        let mut output = [0; 1024];
+        let (mut output, mut raw) = ([0; 1024], Vec::new());
         while row_bytes + text.len() <= bytes_max {
             text.push(b'\n');
             row_bytes += text.len();
             let mut input = &text[..];
             while !input.is_empty() {
                 let (result, read, written) = parser.read_field(input, &mut output);
+                raw.extend_from_slice(&input[..read]);
                 input = &input[read..];
                 field.extend_from_slice(&output[..written]);
                 let ReadFieldResult::Field { record_end } = result else {
@@ -88,6 +89,10 @@ impl<R: Read> Rows<R> {
                 if fields.len() == COLUMNS_MAX {
                     return Err(Error::TooManyColumns { line });
                 }
+                if has_stray_quote(&raw) {
+                    return Err(Error::StrayQuote { line });
+                }
+                raw.clear();
                 fields.push(utf8(&field, line)?.to_owned());
                 field.clear();
                 if record_end {
@@ -106,6 +111,13 @@ impl<R: Read> Iterator for Rows<R> {
     fn next(&mut self) -> Option<Self::Item> {
         self.next_row().transpose()
     }
+}
+
+/// Whether text follows the closing quote of a field, which comes with its terminator. The parser would drop that quote.
+fn has_stray_quote(raw: &[u8]) -> bool {
+    let [field @ .., _] = raw else { return false };
+    let mut outside_quotes = field.trim_ascii_end().split(|byte| *byte == b'"').step_by(2);
+    field.starts_with(b"\"") && outside_quotes.any(|part| !part.is_empty())
 }
 
 fn parser(separator: u8) -> Reader {

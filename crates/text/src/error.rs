@@ -22,6 +22,9 @@ pub enum Error {
     /// A quoted CSV field runs to the end of the input.
     #[error("the row on line {line} has a quote that is never closed")]
     UnclosedQuote { line: usize },
+    /// A quoted CSV field goes on after its closing quote.
+    #[error("the row on line {line} has text after a closing quote; double a quote inside a field")]
+    StrayQuote { line: usize },
     /// A CSV row is wider than any spreadsheet.
     #[error("line {line} has more than the limit of {} columns", crate::csv::COLUMNS_MAX)]
     TooManyColumns { line: usize },

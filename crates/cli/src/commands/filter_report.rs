@@ -34,6 +34,8 @@ pub(super) struct FieldCounts {
     /// The operator and what follows it.
     condition: String,
     pub(super) present: u64,
+    /// Of those, arrays and objects.
+    pub(super) nested: u64,
     pub(super) matched: u64,
 }
 
@@ -51,6 +53,7 @@ impl FieldCounts {
             path: path.to_owned(),
             condition: condition.to_owned(),
             present: 0,
+            nested: 0,
             matched: 0,
         }
     }
@@ -75,6 +78,15 @@ impl FieldCounts {
         }
         // These are valid text, so they are taken for another language's syntax only if nothing matches.
         let operand = self.condition.get(1..).filter(|_| self.matched == 0)?;
+        if self.nested == self.present && self.condition.starts_with('=') && !operand.starts_with(['[', '{'])
+        {
+            return Some(Finding {
+                message: format!(
+                    "`{path}` is an array or an object; name a part of it, or search it with `{path}~{operand}`"
+                ),
+                is_error: true,
+            });
+        }
         let lowercase = operand.to_lowercase();
         let has_second = operand.contains(['=', '<', '>', '~'])
             && [" and ", " or ", "&&", "||", ","]

@@ -54,7 +54,7 @@ impl Source {
             Input::Text => self.text_lines(input, warn)?,
             Input::Raw => numbered(BufReader::new(input), LineEnds::Lf, size),
             Input::Json => {
-                let lines = numbered(Decoder::of_text(input), LineEnds::Detect, size);
+                let lines = decoded(input, size);
                 without(lines, |line| line.trim_ascii().is_empty())
             }
             Input::Csv => input_csv::objects(input, self, warn)?,
@@ -67,7 +67,7 @@ impl Source {
         // A terminal reports its end only once.
         let input = Cursor::new(start).chain(input.take(if is_at_end { 0 } else { u64::MAX }));
         let lines = match &sample {
-            Some(_) => numbered(Decoder::of_text(input), LineEnds::Detect, self.max_request_size),
+            Some(_) => decoded(input, self.max_request_size),
             None => numbered(BufReader::new(input), LineEnds::Lf, self.max_request_size),
         };
         if let Some(warning) = self.warning(sample.as_deref()) {
@@ -132,6 +132,20 @@ pub(crate) fn numbered<'a>(
             Ok((number, line.map_err(|error| explained(error, max_request_size))?))
         }),
     )
+}
+
+/// The lines of a text. Concatenated files have a byte order mark on a later line too.
+fn decoded<'a>(input: impl Read + 'a, max_request_size: usize) -> NumberedLines<'a> {
+    let lines = numbered(Decoder::of_text(input), LineEnds::Detect, max_request_size);
+    Box::new(lines.map(|numbered| {
+        let (number, line) = numbered?;
+        Ok((
+            number,
+            line.strip_prefix("\u{feff}".as_bytes())
+                .map(Vec::from)
+                .unwrap_or(line),
+        ))
+    }))
 }
 
 fn without<'a>(lines: NumberedLines<'a>, is_skipped: impl Fn(&[u8]) -> bool + 'a) -> NumberedLines<'a> {

@@ -141,12 +141,13 @@ fn steps(path: &str) -> Result<Vec<Step>, String> {
 
 impl Field {
     /// `None` if the value has no such field.
-    fn fits(&self, value: &Value) -> Option<bool> {
+    fn fits(&self, value: &Value, counts: &mut FieldCounts) -> Option<bool> {
         let step = |value, step: &Step| match step {
             Step::Name(name) => Value::get(value, name),
             Step::Index(index) => value.get(index),
         };
         let found = self.path.iter().try_fold(value, step)?;
+        counts.nested += u64::from(found.is_array() || found.is_object());
         let text = match found {
             Value::String(text) => text.clone(),
             other => other.to_string(),
@@ -198,7 +199,7 @@ impl Filter {
         };
         let mut has_fields = true;
         for (field, counts) in self.fields.iter().zip(&mut self.seen.fields) {
-            let outcome = field.fits(&value);
+            let outcome = field.fits(&value, counts);
             counts.present += u64::from(outcome.is_some());
             counts.matched += u64::from(outcome == Some(true));
             has_fields &= outcome == Some(true);

@@ -14,7 +14,7 @@ fn an_empty_result_names_its_cause() {
         "\0\0\0\0\x01\x06p-4:\0\0\0\0\x02\x08CARD",
     )
     .ok();
-    with_file(&dev, "produce mixed FILE", "{\"a\":1}\ntext\n").ok();
+    with_file(&dev, "produce mixed FILE", "{\"a\":1,\"g\":[1]}\ntext\n").ok();
     for (filter, code, message, records) in [
         ("json --where total>390", 2, "unknown operator `>`", 0),
         ("json --where total!=1", 2, "unknown operator `!=`", 0),
@@ -41,6 +41,7 @@ fn an_empty_result_names_its_cause() {
             "skipped 1 record whose value is not JSON",
             1,
         ),
+        ("mixed --where g=1", 1, "`g` is an array", 0),
         ("mixed --key a", 0, "null key", 0),
     ] {
         let done = call(&dev, &format!("consume -e {filter}"));

@@ -66,6 +66,7 @@ fn text_gives_the_same_records_however_it_was_saved() {
             "empty lines at the end",
         ),
         ("-k k", &utf16("\u{feff}a\x01b\r\n"), b"k=a\x01b|", ""),
+        ("-K :", b"\xef\xbb\xbfa:1\n\xef\xbb\xbfa:2\n", b"a=1|a=2|", ""),
         ("-k k", b"\n", b"k=|", ""),
         ("-i json", json.as_bytes(), b"a=Ann Lee|b=Bob Ng|", ""),
         ("-i json", &utf16(json), b"a=Ann Lee|b=Bob Ng|", ""),

@@ -149,3 +149,13 @@ fn a_written_row_reads_back() {
     let fields = ["a;b;c;d;e;f", "", "\"x\",y", "two\nlines"];
     assert_eq!(rows(csv::line(fields).as_bytes()).unwrap(), [fields]);
 }
+
+#[test]
+fn a_quote_is_never_dropped() {
+    assert!(
+        rows(&br#"a,"5" disk""#[..])
+            .unwrap_err()
+            .contains("after a closing quote")
+    );
+    assert_eq!(rows(&br#"a,5" disk,"""#[..]).unwrap(), [["a", "5\" disk", ""]]);
+}
