@@ -275,7 +275,7 @@ def kill_broker(broker: int) -> None:
 
 def check_access_is_enforced() -> None:
     """The control of a secured run: with all the ACLs of its job, the user is denied anything else."""
-    from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
+    from confluent_kafka import Consumer, KafkaException, Producer
     other, login, errors = topic("other"), client(sasl_username=USER, sasl_password=CLUSTER.password), []
     def denied(resource: str, action: Callable[[], object]) -> None:
         try:
@@ -290,8 +290,12 @@ def check_access_is_enforced() -> None:
         producer.flush(60)
         if errors:
             raise KafkaException(errors.pop())
+    def join() -> None:
+        consumer = Consumer({**login, "group.id": other})
+        if (message := consumer.poll(60)) is not None:  # Only a poll reports that FindCoordinator was denied.
+            raise KafkaException(message.error())
     denied("TOPIC", send)
-    denied("GROUP", lambda: Consumer({**login, "group.id": other}).committed([TopicPartition(other, 0)], 60))
+    denied("GROUP", join)
     denied("TRANSACTIONAL_ID", lambda: Producer({**login, "transactional.id": other}).init_transactions(60))
     wrong = Producer({**login, "sasl.password": "wrong", "error_cb": errors.append})
     until("the refusal of a wrong password", lambda: wrong.poll(0.1) and any(e.name() == "_AUTHENTICATION" for e in errors), 60)
