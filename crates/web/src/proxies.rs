@@ -93,7 +93,7 @@ mod tests {
         ] {
             let mut headers = HeaderMap::new();
             for (name, value) in lines.lines().filter_map(|line| line.split_once(": ")) {
-                headers.append(name, value.parse().unwrap());
+                headers.append(name, value.as_bytes().try_into().unwrap());
             }
             let from = |peer: &str| client_address(&trusted, peer.parse().unwrap(), &headers).to_string();
             assert_eq!(

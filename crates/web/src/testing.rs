@@ -174,7 +174,7 @@ impl Served {
             }
         }
         for (name, value) in headers {
-            request = request.header(*name, *value);
+            request = request.header(*name, value.as_bytes());
         }
         let request = request.body(Full::new(body)).expect("the request is HTTP");
         let answered = timeout(PATIENCE, sender.send_request(request)).await;
