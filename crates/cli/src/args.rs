@@ -29,7 +29,7 @@ pub(crate) struct Cli {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Serve this machine from a folder, made when it is not there
+    /// Start a single-node broker for development
     Dev(dev::DevArgs),
     /// Run a node: from a server.properties file, from a folder, or as one more of a cluster (--join)
     Server(server::ServerArgs),

@@ -170,8 +170,9 @@ impl Metadata {
 
 fn read_topic(name: &str, answered: &MetadataResponseTopic) -> Result<Topic, BrokerError> {
     // A client that may see a topic and not make it is told the same.
-    let words = (answered.error_code == ErrorCode::TopicAuthorizationFailed.code())
-        .then_some("it may not be seen, or is not there and may not be made");
+    let words = (answered.error_code == ErrorCode::TopicAuthorizationFailed.code()).then_some(
+        "not authorized: needs an ACL on the topic, such as Read or Write, and Create if it does not exist",
+    );
     BrokerError::check(answered.error_code, words)?;
     let mut partitions: Vec<Partition> = answered
         .partitions

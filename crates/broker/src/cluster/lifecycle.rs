@@ -353,7 +353,7 @@ impl Beating {
                 Ok(_) => self.interval(),
                 Err(error) => {
                     if let Some(left_out) = REFUSALS.permit() {
-                        tracing::warn!(left_out, "a heartbeat was not taken: {error}");
+                        tracing::warn!(left_out, "broker heartbeat failed: {error}");
                     }
                     BACK_OFF
                 }

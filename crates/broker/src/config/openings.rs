@@ -60,7 +60,7 @@ impl Given {
             && config.authorizer.is_some()
         {
             openings.push(Opening {
-                what: "http.listener asks nobody who it is".to_owned(),
+                what: "http.listener has no authentication".to_owned(),
                 is_local: is_loopback(&http.host),
                 advice: "/metrics names every topic and group; let only your monitoring reach it",
             });
@@ -205,7 +205,7 @@ fn of_web(config: &NodeConfig) -> Vec<Opening> {
     let openings = config.web.served().filter_map(|(key, served)| {
         let (lack, advice) = match (has_sign_in, served.has_tls) {
             (false, _) => (
-                "asks nobody who it is",
+                "has no authentication",
                 "who reaches it is User:ANONYMOUS; with a listener that has SASL people sign in",
             ),
             (true, false) => ("takes passwords or tokens in clear text", "make it https"),

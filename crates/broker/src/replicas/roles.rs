@@ -442,7 +442,7 @@ impl Replicas {
         self.retire(removed.iter().map(|(_, _, hosted)| hosted));
         for (topic, index, hosted) in &removed {
             tracing::info!(
-                "{}-{index} lies on other brokers now: its replica here is given up",
+                "{}-{index} was reassigned; deleting the local replica",
                 topic.name
             );
             self.unhosted.lock().remove(&(topic.id, *index));

@@ -21,8 +21,8 @@ impl Replicas {
             let partitions = counted(dir.member_count(), "partition");
             let left = match opened.last_shutdown.shutdown {
                 _ if dir.member_count() == 0 => "nothing to open",
-                Shutdown::Clean => "left in order",
-                Shutdown::Unclean => "not left in order, checked and repaired",
+                Shutdown::Clean => "opened after a clean shutdown",
+                Shutdown::Unclean => "recovered after an unclean shutdown",
             };
             let room = dir
                 .room()

@@ -106,9 +106,9 @@ fn report(path: Option<&Path>, given: &Given, review: &Review) -> String {
             format!("{file} describes node {id}: clients are told {told}, data is in {dirs}")
         }
         Err(_) if path.is_some_and(|path| can_mend(path, given)) => {
-            format!("{file} describes no node; --fix mends what can be mended")
+            format!("{file} is not a valid configuration; --fix corrects some errors")
         }
-        Err(_) => format!("{file} describes no node"),
+        Err(_) => format!("{file} is not a valid configuration"),
     });
     if let Ok(config) = &review.config
         && let Some(path) = path

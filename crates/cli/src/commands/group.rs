@@ -287,9 +287,7 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
 /// Asks whether a group is to be moved to where it can hardly be meant to go.
 fn confirm(group: &str) -> anyhow::Result<()> {
     if !io::stdin().is_terminal() {
-        anyhow::bail!(
-            "group {group} was not moved, since that can hardly be meant; --yes moves it all the same"
-        );
+        anyhow::bail!("group {group} was not moved because of the note above; --yes resets it anyway");
     }
     let is_confirmed = super::confirm::ask(&format!("move group {group} all the same?"))?;
     anyhow::ensure!(is_confirmed, "group {group} was not moved");

@@ -54,7 +54,7 @@ pub(crate) struct ProduceArgs {
     /// Write in transactions, each committed after so many milliseconds [default: none; 3000 with -X transactional.id]
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
     transaction_ms: Option<u64>,
-    /// How many copies a record must have: all, 1 or 0
+    /// Acknowledgements required: all (in-sync replicas), 1 (leader) or 0
     #[arg(long)]
     acks: Option<String>,
     /// How batches are compressed: none, gzip, snappy, lz4 or zstd
@@ -96,7 +96,7 @@ pub(crate) struct LatencyArgs {
     /// Records a second
     #[arg(short, long, value_name = "N", default_value_t = 1000.0)]
     rate: f64,
-    /// How many copies a record must have: all or 1
+    /// Acknowledgements required: all or 1
     #[arg(long)]
     acks: Option<String>,
     #[command(flatten)]

@@ -81,7 +81,7 @@ pub(crate) struct ProduceArgs {
     /// signal. It may last a minute, or -X transaction.timeout.ms; -X transactional.id names it, and implies this
     #[arg(long, conflicts_with = "resume")]
     transaction: bool,
-    /// How many copies a record must have: all, 1 or 0
+    /// Acknowledgements required: all (in-sync replicas), 1 (leader) or 0
     #[arg(long)]
     acks: Option<String>,
     /// How batches are compressed: none, gzip, snappy, lz4 or zstd

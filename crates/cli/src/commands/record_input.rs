@@ -101,7 +101,7 @@ impl LineFormat {
             serde_json::from_slice(line).map_err(|error| not_an_object(line, &error))?;
         if let Some(stranger) = fields.keys().find(|name| !KNOWN.contains(&name.as_str())) {
             return Err(format!(
-                "`{stranger}` is no part of a record; there are {}",
+                "unknown field `{stranger}`; expected {} (to produce each line as a value, omit -i json)",
                 KNOWN.join(", ")
             ));
         }
@@ -287,7 +287,7 @@ mod tests {
             (r#"{"value": "v""#, "not a JSON object"),
             (r#"["v"]"#, "not a JSON object"),
             (r#"{"key": "k"}"#, "needs a `value`"),
-            (r#"{"value": "v", "vlaue": 1}"#, "`vlaue` is no part"),
+            (r#"{"value": "v", "vlaue": 1}"#, "unknown field `vlaue`"),
             (r#"{"value": {"a": 1}}"#, "must be a text"),
             (r#"{"value": {"base64": "%"}}"#, "cannot be read"),
             (

@@ -141,12 +141,12 @@ fn node_of(path: Option<&Path>, given: &Given) -> anyhow::Result<NodeConfig> {
     log_what_does_nothing(&review);
     let config = review.config.map_err(|mistakes| {
         let file = source_name(path);
-        let mut text = format!("{file} describes no node:");
+        let mut text = format!("{file} is not a valid configuration:");
         for mistake in mistakes.iter() {
             text += &format!("\n  {}", given.located(mistake));
         }
         if path.is_some_and(|path| super::config::can_mend(path, given)) {
-            text += &format!("\n  hint: `gracchus config check --fix {file}` mends what can be mended");
+            text += &format!("\n  hint: `gracchus config check --fix {file}` corrects some errors");
         }
         Usage(text)
     })?;
@@ -173,9 +173,9 @@ fn log_what_is_open(file: Option<&Path>, openings: &[Opening]) {
             .unwrap_or_default()
     );
     if openings.iter().any(|opening| !opening.is_local) {
-        tracing::warn!("open: {line}");
+        tracing::warn!("unsecured: {line}");
     } else if !openings.is_empty() {
-        tracing::info!("open on this machine: {line}");
+        tracing::info!("unsecured (loopback only): {line}");
     }
 }
 

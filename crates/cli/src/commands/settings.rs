@@ -17,7 +17,7 @@ use crate::output;
 #[derive(Clone, Debug, Args)]
 #[group(id = "whose", multiple = false)]
 pub(crate) struct Whose {
-    /// A topic's
+    /// Topic name
     #[arg(short, long, value_name = "NAME")]
     topic: Option<String>,
     /// A broker's, by its node.id
@@ -29,7 +29,7 @@ pub(crate) struct Whose {
     /// What a broker logs, by its node.id: a level for each part, until it starts again
     #[arg(long, value_name = "ID")]
     log: Option<i32>,
-    /// A group's
+    /// Group id
     #[arg(short, long, value_name = "NAME")]
     group: Option<String>,
     /// Those of a subscription to client metrics
@@ -59,7 +59,7 @@ impl Whose {
 pub(crate) struct DescribeArgs {
     #[command(flatten)]
     whose: Whose,
-    /// Those too that are as built in
+    /// Include defaults
     #[arg(short, long)]
     all: bool,
     #[command(flatten)]
@@ -315,7 +315,7 @@ fn explanation(
             vec![it.source.words().to_owned(), it.name.clone(), value]
         };
         let rows = entry.synonyms.iter().map(row).collect();
-        text += "\nthe first of these holds:\n";
+        text += "\nprecedence, highest first:\n";
         text += &output::table(&["FROM", "SETTING", "VALUE"], rows);
     }
     text
@@ -365,9 +365,9 @@ fn changes(key: &ConfigKey) -> &'static str {
     match key.update {
         Update::ReadOnly => "changes with a restart: it stands in the broker's file or environment",
         Update::PerListener => "changes while the broker runs, for one listener: as listener.name.NAME.KEY",
-        Update::PerBroker => "changes while the broker runs, for one at a time; holds at once",
-        Update::ClusterWide => "changes while brokers run, for one or for all; holds at once",
-        Update::PerResource => "changes at any time; holds at once",
+        Update::PerBroker => "dynamic per broker; no restart needed",
+        Update::ClusterWide => "dynamic per broker or cluster-wide; no restart needed",
+        Update::PerResource => "dynamic; no restart needed",
     }
 }
 
@@ -445,9 +445,9 @@ retention.ms of topic t is 7
 retention.ms (a topic's, long)
   How long records are kept; -1 keeps them for ever.
   takes a whole number from -1 to 9223372036854775807; built in: 604800000
-  changes at any time; holds at once
+  dynamic; no restart needed
 
-the first of these holds:
+precedence, highest first:
 FROM       SETTING               VALUE
 topic      retention.ms          7
 built in   log.retention.hours   168

@@ -109,7 +109,7 @@ const FLAGS: &[Flag] = &[
     option(
         "request-required-acks",
         "String: acks",
-        "How many copies a record must have: -1, 1 or 0 (default: -1).",
+        "Acknowledgements required: -1, 1 or 0 (default: -1).",
     ),
     option(
         "request-timeout-ms",

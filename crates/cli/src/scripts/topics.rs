@@ -93,7 +93,7 @@ const FLAGS: &[Flag] = &[
     ),
     flag(
         "under-replicated-partitions",
-        "Describe only partitions with copies that are not in sync.",
+        "Describe only under-replicated partitions.",
     ),
     ZOOKEEPER,
 ];

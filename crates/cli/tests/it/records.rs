@@ -179,7 +179,7 @@ fn a_group_is_moved_to_a_time_as_people_write_it_and_not_without_a_word_to_where
         let (code, err, offset) = reset(to, &[]);
         assert_eq!((code, offset), (1, Some(2)), "{err}");
         assert!(
-            err.contains(words) && err.contains("--yes moves it all the same"),
+            err.contains(words) && err.contains("--yes resets it anyway"),
             "{err}"
         );
     }

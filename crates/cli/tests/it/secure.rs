@@ -114,7 +114,7 @@ fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
     assert!(
         run(&["config", "check", &first], "")
             .ok()
-            .contains("open on this machine: there is no authorizer")
+            .contains("unsecured (loopback only): there is no authorizer")
     );
     let early = format(&second, &[]);
     assert!(
@@ -239,7 +239,7 @@ fn over_http_a_secured_node_wants_a_sign_in_and_gives_nobody_its_own_rights() {
     let alone = "transaction.state.log.replication.factor=1\ntransaction.state.log.min.isr=1\n";
     fs::write(&file, text(&file) + &keys.concat() + alone).unwrap();
     let check = || run(&["config", "check", &file], "").ok();
-    assert!(check().contains(&format!("rest.listener {url} asks nobody who it is")));
+    assert!(check().contains(&format!("rest.listener {url} has no authentication")));
     let users = ["admin2", "eve2"].map(|name| format!("SCRAM-SHA-512=[name={name},password=sesame]"));
     format(&file, &["--add-scram", &users[0], "--add-scram", &users[1]]).ok();
     assert!(check().contains("takes passwords or tokens in clear text"));

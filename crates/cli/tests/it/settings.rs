@@ -61,7 +61,7 @@ fn a_setting_is_made_explained_and_taken_back() {
     for words in [
         "all brokers, in the cluster's metadata",
         "1048588",
-        "holds at once",
+        "no restart needed",
     ] {
         assert!(explained.contains(words), "{words}: {explained}");
     }

@@ -119,8 +119,8 @@ fn a_start_says_who_it_is_where_it_serves_and_what_it_found() {
         }
         server
     };
-    drop(start("left in order")); // It is killed.
-    let server = start("not left in order, checked and repaired");
+    drop(start("opened after a clean shutdown")); // It is killed.
+    let server = start("recovered after an unclean shutdown");
     drop(server);
     // Once the groups have their topic it does not matter how many copies a new one would have.
     fs::create_dir(data.join("__consumer_offsets-0")).unwrap();

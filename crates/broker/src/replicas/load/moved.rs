@@ -36,7 +36,7 @@ impl DirLoad<'_> {
         let removed = retired.and_then(|retired| log_dir.remove_folder(&retired));
         removed.map_err(OpenError::at(&folder.path))?;
         let partition = &folder.topic_partition;
-        tracing::info!("{partition} lies on other brokers now: its replica here is given up");
+        tracing::info!("{partition} was reassigned; deleting the local replica");
         Ok(None)
     }
 }

@@ -83,7 +83,7 @@ fn print_plan(format: Format, plan: &Plan, balancer: &str) -> anyhow::Result<()>
 /// What the balancer says is of its last round, and of what it does unasked: it must not deny the steps above it.
 fn below_steps(balancer: &str, steps: usize) -> String {
     match balancer.strip_suffix("has nothing to do") {
-        Some(who) if steps > 0 => format!("{who}has not begun by itself; without --plan it is asked to"),
+        Some(who) if steps > 0 => format!("{who}is idle; this is a dry run, omit --plan to start"),
         _ => balancer.to_owned(),
     }
 }
@@ -95,7 +95,7 @@ mod tests {
     #[test]
     fn a_plan_with_steps_does_not_end_with_nothing_to_do() {
         let (idle, stopped) = ("the balancer has nothing to do", "the balancer is stopped");
-        assert!(below_steps(idle, 2).starts_with("the balancer has not begun by itself;"));
+        assert!(below_steps(idle, 2).starts_with("the balancer is idle; this is a dry run"));
         assert_eq!(below_steps(idle, 0), idle);
         assert_eq!(below_steps(stopped, 2), stopped);
     }

@@ -76,9 +76,9 @@ fn partition_lists(health: &Health) -> [(&'static str, &[String]); 4] {
             "under min.insync.replicas, acks=all is refused",
             &health.under_min_isr,
         ),
-        ("with copies that are not in sync", &health.under_replicated),
+        ("under-replicated", &health.under_replicated),
         (
-            "with copies on brokers or disks that are not there",
+            "with replicas on offline brokers or disks",
             &health.offline_replicas,
         ),
     ]
@@ -134,8 +134,8 @@ fn report(health: &Health) -> String {
     }
     if !health.single_copy_topics.is_empty() {
         report += &format!(
-            "  topics with one copy, gone with its broker: {}\n  `gracchus partition move --all \
-             --min-replication-factor {}` gives them more\n",
+            "  warning: topics with replication factor 1: {}\n  `gracchus partition move --all \
+             --min-replication-factor {}` adds replicas\n",
             some_of(&health.single_copy_topics),
             health.brokers.min(3)
         );

@@ -149,13 +149,13 @@ fn of_dir(dir: &DirFacts) -> Facts {
 /// What is left to be seen to names partitions, and so is only counted.
 fn of_start(found: &Repairs) -> Facts {
     let left = match found.shutdown {
-        Shutdown::Clean => "in order",
-        Shutdown::Unclean => "not in order, or new: its logs were checked",
+        Shutdown::Clean => "clean",
+        Shutdown::Unclean => "unclean, or none (first start)",
     };
     Facts {
         title: format!("Recovery of {}", found.dir.display()),
         facts: vec![
-            words("It was left", left),
+            words("Last shutdown", left),
             figure("Logs repaired", found.logs as f64, Unit::Count),
             figure(
                 "Brought back by the journal",
@@ -168,11 +168,7 @@ fn of_start(found: &Repairs) -> Facts {
                 found.lacking.len() as f64,
                 Unit::Count,
             )),
-            trouble(figure(
-                "To be seen to, in the node's log",
-                found.left.len() as f64,
-                Unit::Count,
-            )),
+            trouble(figure("Recovery warnings", found.left.len() as f64, Unit::Count)),
         ],
     }
 }
