@@ -32,8 +32,8 @@ pub struct Opening {
 
 impl fmt::Display for Opening {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let to = if self.is_local { " on this machine" } else { "" };
-        write!(f, "open{to}: {}: {}", self.what, self.advice)
+        let to = if self.is_local { " (loopback only)" } else { "" };
+        write!(f, "unsecured{to}: {}: {}", self.what, self.advice)
     }
 }
 

@@ -241,7 +241,7 @@ mod tests {
         for words in [
             "well: ",
             "moving: 1 partition;",
-            "its broker: t\n",
+            "replication factor 1: t\n",
             "--all --min-replication-factor 3",
         ] {
             assert!(report.contains(words), "{report}");
