@@ -118,7 +118,8 @@ pub(super) fn change(text: &str) -> Result<(String, ConfigChange), String> {
 pub(super) async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     let resource = args.whose.require()?;
     let client = args.cluster.connect.client().await?;
-    let mut entries = entries(&client, &resource, ConfigDetail::Values).await?;
+    // A request for bare values would get the keys that Kafka lacks as read-only.
+    let mut entries = entries(&client, &resource, ConfigDetail::Synonyms).await?;
     entries.retain(|entry| args.all || !entry.is_default());
     if entries.is_empty() && args.cluster.output == Format::Table {
         return output::line(match resource {

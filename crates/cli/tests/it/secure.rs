@@ -139,7 +139,7 @@ fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
     );
     format(&first, &["--ignore-formatted"]).ok();
     assert_eq!(text(&first), after, "nothing is left to change");
-    assert!(!run(&["config", "check", &first], "").ok().contains("open"));
+    assert!(!run(&["config", "check", &first], "").ok().contains("unsecured"));
     let secrets = folder.path().join("secrets");
     assert_private(&secrets);
 

@@ -209,3 +209,15 @@ fn the_log_is_json_lines_on_request_and_its_levels_still_change() {
     let lines = std::iter::repeat_with(|| dev.logged()).filter(|line| line.contains("Kafka Server stopped"));
     assert_eq!(lines.map(|line| parsed(&line)).next().unwrap()["level"], "INFO");
 }
+
+#[test]
+fn a_topic_key_that_kafka_lacks_is_shown_as_editable() {
+    let dev = Dev::start();
+    dev.run(&["topic", "create", "t"]).ok();
+    let json = dev
+        .run(&["config", "describe", "--topic", "t", "--all", "-o", "json"])
+        .ok();
+    let entries: Vec<serde_json::Value> = serde_json::from_str(&json).unwrap();
+    let durability = entries.iter().find(|it| it["name"] == "durability").unwrap();
+    assert_eq!(durability["read_only"], false);
+}
