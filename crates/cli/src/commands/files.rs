@@ -27,6 +27,12 @@ pub(crate) fn sample_bytes_max(path: &Path) -> usize {
     }
 }
 
+/// A syntax error of JSON, with its cause if that is a comment or the like.
+pub(crate) fn json_error(json: &[u8], error: &serde_json::Error) -> String {
+    let hint = web::json::hint(&String::from_utf8_lossy(json), error);
+    format!("{error}{}", hint.unwrap_or_default())
+}
+
 /// The shape of Kafka's JSON files: `{"version": 1, LIST: [{FIELD: ..}]}`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shape {

@@ -8,7 +8,7 @@ use client::ProducerRecord;
 use serde_json::{Map, Value};
 use wire::records::RecordHeader;
 
-use super::files::unknown_field;
+use super::files::{json_error, unknown_field};
 use super::progress::Origin;
 
 /// How much of a line an error shows.
@@ -155,7 +155,7 @@ pub(super) fn not_an_object(line: &[u8], error: &serde_json::Error) -> String {
         [0xef, 0xbb, 0xbf, ..] => "it starts with a byte order mark",
         [b'[', ..] => "it starts a JSON array; `jq -c '.[]'` prints one element per line",
         b"{" => "it continues on the next line; `jq -c .` prints one object per line",
-        _ => &error.to_string(),
+        _ => &json_error(line, error),
     };
     format!("not a JSON object: {cause}")
 }

@@ -203,8 +203,8 @@ fn read(file: &Path) -> anyhow::Result<String> {
 }
 
 fn password_in(text: &str) -> Result<Secret, Usage> {
-    let line = text.trim_end_matches(['\r', '\n']);
-    if line.is_empty() || line.contains('\n') || text.len() > PASSWORD_BYTES_MAX {
+    let (line, rest) = text.split_once(['\r', '\n']).unwrap_or((text, ""));
+    if line.is_empty() || !rest.trim().is_empty() || text.len() > PASSWORD_BYTES_MAX {
         return Err(Usage(format!(
             "a password is one line of 1 to {PASSWORD_BYTES_MAX} bytes"
         )));
@@ -257,7 +257,7 @@ mod tests {
 
     #[test]
     fn a_password_is_one_line_as_it_stands() {
-        assert_eq!(password_in(" a b \r\n").unwrap().expose(), " a b ");
+        assert_eq!(password_in(" a b \r\n \n").unwrap().expose(), " a b ");
         for text in ["", "\n", "one\ntwo\n", "x".repeat(5000).as_str()] {
             assert!(password_in(text).is_err());
         }

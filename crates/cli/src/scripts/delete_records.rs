@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::admin::ask;
 use super::java;
 use super::options::{Flag, Parsed, Script, option};
-use crate::commands::files::Shape;
+use crate::commands::files::{Shape, json_error};
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
@@ -48,7 +48,9 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
 }
 
 fn in_json(text: &[u8]) -> anyhow::Result<BTreeMap<TopicPartition, RecordsToDelete>> {
-    let value: Value = serde_json::from_slice(text).context("The input string is not a valid JSON")?;
+    let value: Value = serde_json::from_slice(text)
+        .map_err(|error| anyhow::Error::msg(json_error(text, &error)))
+        .context("The input string is not a valid JSON")?;
     match value.get("version").map_or(Some(1), Value::as_i64) {
         Some(1) => {}
         _ => anyhow::bail!("Not supported version field value {}", value["version"]),

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::admin::ask;
 use super::java;
 use super::options::{Flag, Misuse, Parsed, Script, flag, option};
-use crate::commands::files::Shape;
+use crate::commands::files::{Shape, json_error};
 use crate::failure::Exit;
 use crate::output;
 
@@ -105,8 +105,12 @@ fn check(parsed: &Parsed) -> anyhow::Result<(ElectionKind, Option<Vec<TopicParti
 }
 
 fn in_json(text: &[u8]) -> Result<Vec<TopicPartition>, Misuse> {
-    let value: Value = serde_json::from_slice(text)
-        .map_err(|error| Misuse::plain(format!("Replica election data is empty: invalid JSON: {error}")))?;
+    let value: Value = serde_json::from_slice(text).map_err(|error| {
+        Misuse::plain(format!(
+            "Replica election data is empty: invalid JSON: {}",
+            json_error(text, &error)
+        ))
+    })?;
     let Some(items) = value.get("partitions").and_then(Value::as_array) else {
         return Err(Misuse::plain("Replica election data is empty"));
     };

@@ -124,6 +124,11 @@ fn plans_are_read_in_any_encoding_and_unknown_fields_are_named() {
         let marked = format!("\u{feff}{}\r\n", plan(fields));
         assert_eq!(with_file(&dev, line, &marked).ok(), clean);
         assert_eq!(with_file(&dev, line, utf16(&marked)).ok(), clean);
+        let commented = with_file(&dev, line, format!("// plan\n{}", plan(fields)));
+        assert!(
+            commented.code != 0 && format!("{commented:?}").contains("JSON has no comments"),
+            "{commented:?}"
+        );
         let mistyped = with_file(&dev, line, plan(&format!(r#"{fields},"logdirs":[]"#)));
         assert_says(&mistyped, code_if_unknown, "unknown field \"logdirs\"");
     }

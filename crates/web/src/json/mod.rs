@@ -62,7 +62,7 @@ pub fn parse<'a, T: Deserialize<'a>>(what: &str, json: &'a str) -> Result<T, Ref
 }
 
 /// Names what people put into JSON that it does not allow. The text itself is not quoted, since it may be a password.
-fn hint(json: &str, error: &serde_json::Error) -> Option<&'static str> {
+pub fn hint(json: &str, error: &serde_json::Error) -> Option<&'static str> {
     const HINTS: [(&str, &str); 6] = [
         ("/", "; JSON has no comments"),
         ("#", "; JSON has no comments"),

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use views::ids;
 use views::moves::Dirs;
 
+use crate::commands::files::json_error;
 use crate::failure::Usage;
 
 /// The log directory of a replica that may lie in any.
@@ -111,8 +112,12 @@ impl Plan {
 
 /// The list of this name in a file of version 1; empty where there is none.
 pub(crate) fn items(text: &[u8], name: &str) -> Result<Vec<Value>, Usage> {
-    let value: Value = serde_json::from_slice(text)
-        .map_err(|error| Usage(format!("The input string is not a valid JSON: {error}")))?;
+    let value: Value = serde_json::from_slice(text).map_err(|error| {
+        Usage(format!(
+            "The input string is not a valid JSON: {}",
+            json_error(text, &error)
+        ))
+    })?;
     if let Some(version) = value.get("version").filter(|version| version.as_i64() != Some(1)) {
         return Err(Usage(format!("Not supported version field value {version}")));
     }
