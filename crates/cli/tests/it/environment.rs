@@ -386,6 +386,7 @@ fn dev_honours_the_cluster_id_and_the_users_of_the_environment() {
 fn listeners_are_derived_as_each_image_does() {
     for (block, bound) in [
         ("", "PLAINTEXT://localhost:9092"),
+        ("KAFKA_PORT=7", "PLAINTEXT://localhost:7"),
         (
             "CLUSTER_ID=a\nKAFKA_PORT=tcp://10.0.0.1:1",
             "PLAINTEXT://0.0.0.0:9092",
@@ -552,4 +553,14 @@ fn client_users_are_refused_if_only_the_controller_uses_sasl() {
         KAFKA_CONTROLLER_PASSWORD=hush
         KAFKA_CLIENT_PASSWORDS=hush";
     Container::new().assert_refused("server", &[BITNAMI, more], "no client listener uses SASL");
+}
+
+#[test]
+fn a_mounted_file_keeps_the_data_and_the_demand_for_client_certificates() {
+    let container = Container::new();
+    container.mount("mnt/shared/config/server.properties", "num.partitions=3");
+    container.mount("tmp/kafka-logs/meta.properties", "");
+    assert_eq!(container.node(&[]).1.log_dirs, [container.path("tmp/kafka-logs")]);
+    let given = Given::in_container(container.variables(&[BITNAMI, &secured("SSL")]), &[]).unwrap();
+    assert_eq!(given.get("ssl.client.auth"), Some("required"));
 }

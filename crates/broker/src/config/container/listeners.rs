@@ -23,9 +23,9 @@ impl Given {
     pub(super) fn default_listeners(&mut self) {
         let is_unconfigured =
             !self.container.is_bitnami && self.properties().keys().all(|key| broker_key(key).is_none());
-        if is_unconfigured && self.cluster_id().is_none() && self.legacy_listeners().is_empty() {
+        if is_unconfigured && self.cluster_id().is_none() {
             // Nothing suggests a container, so the network is not trusted.
-            self.set_default("listeners", "PLAINTEXT://localhost:9092");
+            self.set_default("host.name", "localhost");
         }
         for (key, value) in self.legacy_listeners() {
             self.set_default(key, value);

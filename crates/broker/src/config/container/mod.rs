@@ -152,7 +152,7 @@ impl Given {
         }
         // Outside a container, these belong to a developer's own Kafka. The last is the volume of our image.
         let others = ["/tmp/kraft-combined-logs", "/tmp/kafka-logs", "/data"].map(|dir| self.rooted(dir));
-        let others = if self.has_container_variables() {
+        let others = if self.is_set_up_as_container() {
             &others[..]
         } else {
             &[]
@@ -172,9 +172,12 @@ impl Given {
         self.set_default("log.dirs", chosen.display().to_string());
     }
 
-    fn has_container_variables(&self) -> bool {
+    fn is_set_up_as_container(&self) -> bool {
         let mut settings = self.environment.settings();
-        self.cluster_id().is_some() || settings.any(|(_, key, _)| broker_key(&key).is_some())
+        self.cluster_id().is_some()
+            || self.container.is_bitnami
+            || self.mounted_file().is_some()
+            || settings.any(|(_, key, _)| broker_key(&key).is_some())
     }
 
     fn default_identity(&mut self) {

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::config::given::Given;
+use crate::config::given::{Given, Origin};
 use crate::config::listeners::SecurityProtocol;
 use crate::config::secured::prefixed;
 
@@ -111,8 +111,8 @@ impl Given {
                 self.translate(&variable, &key, value);
             }
         }
-        // Unlike Kafka, that image demands client certificates by default.
-        if self.has_bitnami_defaults() {
+        // Unlike Kafka, that image demands client certificates by default, but for the listeners of a mounted file.
+        if !matches!(self.origin("listeners"), Some(Origin::File(..))) {
             self.set_default(CLIENT_AUTH, "required");
         }
     }
