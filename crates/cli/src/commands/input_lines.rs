@@ -67,7 +67,7 @@ impl Source {
         // A terminal reports its end only once.
         let input = Cursor::new(start).chain(input.take(if is_at_end { 0 } else { u64::MAX }));
         let lines = match &sample {
-            Some(_) => decoded(input, self.max_request_size),
+            Some(_) => warn_of_mixed_ends(decoded(input, self.max_request_size), warn),
             None => numbered(BufReader::new(input), LineEnds::Lf, self.max_request_size),
         };
         if let Some(warning) = self.warning(sample.as_deref()) {
@@ -145,6 +145,22 @@ fn decoded<'a>(input: impl Read + 'a, max_request_size: usize) -> NumberedLines<
                 .map(Vec::from)
                 .unwrap_or(line),
         ))
+    }))
+}
+
+/// A CR beside LF may be data, as in HL7, or the line end of a file to which an editor has added an LF.
+fn warn_of_mixed_ends(lines: NumberedLines<'_>, warn: fn(&str)) -> NumberedLines<'_> {
+    let mut has_warned = false;
+    Box::new(lines.inspect(move |numbered| {
+        if let Ok((number, line)) = numbered
+            && !has_warned
+            && line.contains(&b'\r')
+        {
+            has_warned = true;
+            warn(&format!(
+                "line {number} has a CR, which stays in its record because the input has LF line ends too"
+            ));
+        }
     }))
 }
 

@@ -85,7 +85,7 @@ fn binary_input_is_written_unchanged() {
         ),
         ("-k k", b"a\0b\0\n", b"k=a\0b\0|", "not UTF-8"),
         ("-k k", b"Zo\xeb\r\n", b"k=Zo\xeb|", "not UTF-8"),
-        ("-k k", b"a\rb\n", b"k=a\rb|", ""),
+        ("-k k", b"a\rb\n", b"k=a\rb|", "line 1 has a CR"),
         ("-k k -i raw", b"\xef\xbb\xbfa\n\n", b"k=\xef\xbb\xbfa|k=|", ""),
     ]);
 }
