@@ -192,3 +192,16 @@ async fn a_misspelt_field_is_named_and_one_of_a_newer_client_is_passed_over() {
         1
     );
 }
+
+#[test]
+fn many_names_in_a_very_deep_package_are_refused() {
+    let fields = Vec::from_iter((1..=2000).map(|n| format!("optional M f{n} = {n};"))).concat();
+    let of = |depth: usize| {
+        refusal(
+            Protobuf,
+            &format!("package {}a; message M {{ {fields} }}", "a.".repeat(depth)),
+        )
+    };
+    assert_eq!(of(20), "");
+    assert_ne!(of(240), "");
+}

@@ -24,6 +24,8 @@ use crate::protobuf::copy_file;
 const CHAIN_MAX: usize = 64;
 /// Each field and each value of an enum is held against each range.
 const RANGES_MAX: usize = 1000;
+/// How many enclosing scopes a name is searched in without charge.
+const FREE_SCOPES: usize = 32;
 /// About what linking takes for each thing that has a name.
 const DEFINITION_BYTES: usize = 1000;
 
@@ -156,6 +158,9 @@ impl<'a> Linker<'a> {
         if name.len() > NAME_BYTES_MAX {
             return Err(format!("a name is longer than {NAME_BYTES_MAX} bytes"));
         }
+        // Each enclosing scope is searched, which only an unusually deep one makes costly.
+        self.budget
+            .spend(scope.matches('.').count().saturating_sub(FREE_SCOPES) * scope.len())?;
         let find = |linker: &Self, counts: &dyn Fn(String) -> bool| {
             names::candidates(scope, name).find(|it| {
                 importer.types.contains(it)
