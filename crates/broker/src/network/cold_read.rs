@@ -211,7 +211,8 @@ mod tests {
         file.write_all_at(&vec![7; length], 0).unwrap();
         file.sync_all().unwrap();
         rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).unwrap();
-        let cold = would_wait(file.as_fd(), 0);
+        // A probe starts a read of its page, so this one stays away from what the test looks at.
+        let cold = !is_resident(file.as_fd(), (length - WINDOW) as u64, WINDOW);
         cold.then(|| FileRange {
             source: Arc::new(Plain(file)),
             position: 0,
@@ -240,22 +241,23 @@ mod tests {
 
     #[tokio::test]
     async fn a_cold_range_is_read_by_a_request_handler_before_it_is_sent() {
-        let Some(range) = cold_file(4 * WINDOW) else {
+        let Some(range) = cold_file(6 * WINDOW) else {
             let why = "this file system does not drop pages on request";
             assert!(std::env::var_os("CI").is_none(), "{why}");
             eprintln!("skipped: {why}");
             return;
         };
         let queue = RequestQueue::new(1);
-        let handlers = RequestHandlers::start(queue.clone(), 1, &Arc::default()).unwrap();
         let mut cold = ColdReads::default();
         let first = cold.poll_resident(&range, &queue, &mut Context::from_waker(std::task::Waker::noop()));
         assert_eq!(first, Poll::Pending);
+        // Started only now: a running handler could finish the read before the first poll returns.
+        let handlers = RequestHandlers::start(queue.clone(), 1, &Arc::default()).unwrap();
         std::future::poll_fn(|context| cold.poll_resident(&range, &queue, context)).await;
         let file = range.source.descriptor().unwrap();
         assert!(is_resident(file, 0, WINDOW));
         // However far the kernel reads ahead here.
-        assert!(would_wait(file, 2 * WINDOW as u64 + READ_AHEAD));
+        assert!(!is_resident(file, 2 * WINDOW as u64 + READ_AHEAD, WINDOW));
         handlers.stop(std::time::Instant::now() + std::time::Duration::from_secs(60));
     }
 
