@@ -1,11 +1,11 @@
-// Writes the pictures of docs/console.md: a small shop on three nodes, after some minutes of work for the charts.
+// Writes the pictures of docs/services/console.md: a small shop on three nodes, after some minutes of work for the charts.
 import { mkdirSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { launch, newPage } from "./browser.mjs";
 import { Cluster } from "./nodes.mjs";
 
-const FOLDER = fileURLToPath(new URL("../../docs/console/", import.meta.url));
+const FOLDER = fileURLToPath(new URL("../../docs/services/console/", import.meta.url));
 const SECONDS = Number(process.env.SHORT ?? 180);
 const TOPICS = {
   orders: 6,

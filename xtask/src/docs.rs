@@ -1,4 +1,4 @@
-//! `docs/generated`: pages the binary writes about itself from its own tables, so that they cannot drift; and the
+//! `docs/reference`: pages the binary writes about itself from its own tables, so that they cannot drift; and the
 //! page of features.
 
 use crate::run::{output, root};
@@ -44,7 +44,7 @@ pub(crate) fn check() -> Result<()> {
                 .zip(text.lines())
                 .position(|(old, new)| old != new);
             bail!(
-                "docs/generated/{file} is not current (line {}): run cargo xtask docs",
+                "docs/reference/{file} is not current (line {}): run cargo xtask docs",
                 line.unwrap_or_else(|| present.lines().count().min(text.lines().count())) + 1
             );
         }
@@ -53,7 +53,7 @@ pub(crate) fn check() -> Result<()> {
 }
 
 fn folder() -> PathBuf {
-    root().join("docs/generated")
+    root().join("docs/reference")
 }
 
 fn pages(binary: &Path) -> Result<Vec<(&'static str, String)>> {

@@ -1,4 +1,4 @@
-//! `docs/generated/features.md`: what Apache Kafka does, what this does, and the tests that show it.
+//! `docs/reference/features.md`: what Apache Kafka does, what this does, and the tests that show it.
 //!
 //! Made of files in the tree alone: no broker runs. What was not run is never counted as passed, and a table that names
 //! what is not there, or leaves a foreign test out, makes no page.

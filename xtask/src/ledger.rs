@@ -140,7 +140,7 @@ fn replaced(ledger: &str, commit: &str, campaign: &str, rows: impl Iterator<Item
 /// The commit of the tree, with `+` where the tree differs from it in more than ledgers and the page made of them.
 pub(crate) fn commit() -> Result<String> {
     let commit = git(&["rev-parse", "--short=10", "HEAD"])?;
-    let page = ":!docs/generated/features.md";
+    let page = ":!docs/reference/features.md";
     let changed = git(&["status", "--porcelain", "--", ".", ":!campaigns", page])?;
     Ok(format!(
         "{}{}",

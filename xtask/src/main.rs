@@ -27,8 +27,8 @@ const HELP: &str = "cargo xtask CHORE
   verify --quick          the linters, then the tests of the packages and pages that differ from the merge base with main
   fix                     what of that a machine can repair: fmt, clippy --fix, generated docs
   tidy                    layers, sizes, the index of ARCHITECTURE.md, the opening of files; prints the lines of each room
-  docs [--check]          writes docs/generated from the binary's own tables, or says whether it is current
-  features                writes docs/generated/features.md alone, from what the suites found last; builds no broker
+  docs [--check]          writes docs/reference from the binary's own tables, or says whether it is current
+  features                writes docs/reference/features.md alone, from what the suites found last; builds no broker
   released [--extend]     fails if a command, flag, key, metric, route or library item in tests/released is gone;
                           --extend adds the current ones to those lists, at a release
 
@@ -73,7 +73,7 @@ const HELP: &str = "cargo xtask CHORE
   console [--nodes N]     the console in Chromium on one node or several, held to axe's rules; with GRACCHUS_SQL its SQL too
   console --speed [PART..]
                           its speed and cost beside the goals: idle, first, million, tail, topics; wants a quiet machine
-  console --screenshots   writes the pictures of docs/console.md
+  console --screenshots   writes the pictures of docs/services/console.md
   registry [--source DIR] Karapace's tests of compatibility, and Confluent's Python and Java serializers
   rest [--source DIR]     kafka-rest's documented examples by curl. For these three GRACCHUS may name a binary: none is built
   systems [NAME..] [--secured]

@@ -16,17 +16,17 @@ struct List {
 
 const LISTS: &[List] = &[
     List {
-        page: "docs/rules.md",
+        page: "docs/contributing/rules.md",
         head: "rule",
         words: &["rule ", "rules ", "rule_", "rules_"],
     },
     List {
-        page: "docs/rules.md",
+        page: "docs/contributing/rules.md",
         head: "case",
         words: &["case ", "cases ", "case_", "cases_"],
     },
     List {
-        page: "docs/bad-input.md",
+        page: "docs/contributing/bad-input.md",
         head: "row",
         words: &[
             "bad input ",
@@ -38,7 +38,7 @@ const LISTS: &[List] = &[
     },
 ];
 
-/// Citations without a row, and tests in `docs/bad-input.md` that nobody wrote.
+/// Citations without a row, and tests in `docs/contributing/bad-input.md` that nobody wrote.
 pub(super) fn check(root: &Path, sources: &[Source]) -> Result<Vec<Complaint>> {
     let mut complaints = Vec::new();
     for list in LISTS {
@@ -52,13 +52,13 @@ pub(super) fn check(root: &Path, sources: &[Source]) -> Result<Vec<Complaint>> {
             }));
         }
     }
-    let page = fs::read_to_string(root.join("docs/bad-input.md"))?;
+    let page = fs::read_to_string(root.join("docs/contributing/bad-input.md"))?;
     let missing = tests_named(&page).into_iter().filter(|test| {
         let signature = format!("fn {test}(");
         !sources.iter().any(|source| source.text.contains(&signature))
     });
     complaints.extend(
-        missing.map(|test| Complaint::new("cited", "docs/bad-input.md", format!("there is no test {test}"))),
+        missing.map(|test| Complaint::new("cited", "docs/contributing/bad-input.md", format!("there is no test {test}"))),
     );
     Ok(complaints)
 }
@@ -139,11 +139,11 @@ mod tests {
     #[test]
     fn what_is_cited_must_be_listed_and_tests_that_are_named_must_be_there() {
         let root = tempfile::tempdir().unwrap();
-        fs::create_dir_all(root.path().join("docs")).unwrap();
+        fs::create_dir_all(root.path().join("docs/contributing")).unwrap();
         let rules = "| rule | |\n| --- | --- |\n| 3 | x |\n| 4 | x |\n| 5 | x |\n\n| case | |\n| 9 | x |\n";
-        fs::write(root.path().join("docs/rules.md"), rules).unwrap();
+        fs::write(root.path().join("docs/contributing/rules.md"), rules).unwrap();
         let rows = "| row | input | test |\n| 1 | `x` | `row_1_a` `gone` |\n";
-        fs::write(root.path().join("docs/bad-input.md"), rows).unwrap();
+        fs::write(root.path().join("docs/contributing/bad-input.md"), rows).unwrap();
         let text = concat!(
             "/// As said (ru",
             "les 3 to 5 and\n/// 7; ca",
@@ -156,8 +156,8 @@ mod tests {
         assert_eq!(
             words,
             [
-                "rule 7 is not in docs/rules.md",
-                "row 2 is not in docs/bad-input.md",
+                "rule 7 is not in docs/contributing/rules.md",
+                "row 2 is not in docs/contributing/bad-input.md",
                 "there is no test gone"
             ]
         );

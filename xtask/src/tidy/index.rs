@@ -40,7 +40,7 @@ fn pages(root: &Path) -> Result<Vec<PathBuf>> {
         "docs/adr",
         "docs/clients",
         "docs/contributing",
-        "docs/generated",
+        "docs/reference",
         "docs/operations",
     ] {
         let Ok(entries) = fs::read_dir(root.join(folder)) else {

@@ -119,7 +119,7 @@ mod tests {
 
     #[test]
     fn a_changed_page_is_followed_by_its_own_test() {
-        let tests = book_tests(&["README.md", "docs/rules.md"]).unwrap();
+        let tests = book_tests(&["README.md", "docs/contributing/rules.md"]).unwrap();
         assert_eq!(tests[0], "book::the_readme_can_be_followed");
         assert_eq!(tests[1..], OF_ALL_PAGES);
     }

@@ -289,7 +289,7 @@ pub(super) async fn explain(args: ExplainArgs) -> anyhow::Result<()> {
     if keys.is_empty() && entry.is_none() {
         let whose = resource.map_or_else(|| "here".to_owned(), |resource| format!("for {resource}"));
         anyhow::bail!(
-            "there is no setting {name} {whose}; docs/generated/configuration.md lists all there are"
+            "there is no setting {name} {whose}; docs/reference/configuration.md lists all there are"
         );
     }
     let page = explanation(name, &keys, resource.as_ref(), entry.as_ref());

@@ -1,6 +1,6 @@
 //! `gracchus reference`: what this binary speaks, reads and takes, as Markdown, from the tables it works by.
 //!
-//! `cargo xtask docs` keeps the pages in `docs/generated`, and `verify` checks that they are current.
+//! `cargo xtask docs` keeps the pages in `docs/reference`, and `verify` checks that they are current.
 
 mod bounds;
 mod command_line;

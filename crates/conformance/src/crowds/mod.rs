@@ -1,6 +1,6 @@
 //! Groups of every kind with very many members and topics, on one node.
 //!
-//! Each has to let in as many as `docs/generated/bounds.md` says, to refuse the others with GROUP_MAX_SIZE_REACHED, and to
+//! Each has to let in as many as `docs/reference/bounds.md` says, to refuse the others with GROUP_MAX_SIZE_REACHED, and to
 //! settle with every partition given out. All groups are in one shard, and so is a neighbour whose heartbeats are timed.
 
 mod assigned;

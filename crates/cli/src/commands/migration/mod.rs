@@ -44,7 +44,7 @@ pub(crate) enum MoveCommand {
     /// Replace the nodes of a cluster of Apache Kafka 4.3 or 4.4 by Gracchus, while it serves
     ///
     /// Shows the plan and where the move stands, and changes nothing without --step. A step may be interrupted and run
-    /// again. docs/operations/moving-from-kafka.md has the details.
+    /// again. docs/migration/moving-from-kafka.md has the details.
     FromKafka(FromKafkaArgs),
     /// The same the other way; goes back from any step of from-kafka
     ToKafka(MoveArgs),

@@ -13,7 +13,7 @@ use terminal::Terminal;
 
 /// Pages that a program writes, and those that record the past.
 const NOT_INSTRUCTIONS: [&str; 4] = [
-    "docs/generated/",
+    "docs/reference/",
     "docs/performance",
     "docs/adr/0",
     "CHANGELOG.md",
@@ -46,9 +46,9 @@ followed! {
     kafka_scripts_can_be_followed: "docs/operations/kafka-scripts.md",
     lost_majority_can_be_followed: "docs/operations/lost-majority.md",
     metrics_can_be_followed: "docs/operations/metrics.md",
-    mirroring_can_be_followed: "docs/operations/mirroring.md",
+    mirroring_can_be_followed: "docs/migration/mirroring.md",
     moving_data_can_be_followed: "docs/operations/moving-data.md",
-    moving_from_kafka_can_be_followed: "docs/operations/moving-from-kafka.md",
+    moving_from_kafka_can_be_followed: "docs/migration/moving-from-kafka.md",
     queues_can_be_followed: "docs/operations/queues-transactions-streams.md",
     quorum_can_be_followed: "docs/operations/quorum.md",
     restarts_and_upgrades_can_be_followed: "docs/operations/restarts-and-upgrades.md",
