@@ -51,7 +51,7 @@ function Frame({ session }: { session: Session }) {
     <div className="frame">
       <header className="side">
         <a className="skip" href="#main">
-          Skip to the page
+          Skip to content
         </a>
         <Link className="brand" href="/">
           <img src="/ui/icon.svg" alt="" width={22} height={22} />
@@ -98,7 +98,7 @@ class Contained extends Component<{ children: ReactNode }, { error?: Error }> {
   render() {
     const { error } = this.state;
     return error ? (
-      <Page title="This page failed">
+      <Page title="Page failed to load">
         <Failure error={error} />
       </Page>
     ) : (

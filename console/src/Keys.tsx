@@ -6,12 +6,12 @@ import { Dialog, isFree, useKey } from "./ui";
 
 const KEYS = [
   ["Ctrl K", "Jump to a topic, a group or a page"],
-  ["/", "Search in this page"],
-  ["n", "Create what this page lists"],
-  ["↓ ↑ j k", "The next or the previous row of a table"],
+  ["/", "Search this page"],
+  ["n", "Create an item on this page"],
+  ["↓ ↑ j k", "Next or previous table row"],
   ["Esc", "Close a dialog"],
   ...PLACES.map(({ key, name }) => [`g ${key}`, `Go to ${name}`]),
-  ["?", "This list"],
+  ["?", "Show keyboard shortcuts"],
 ];
 
 export function Keys() {
@@ -34,10 +34,10 @@ export function Keys() {
   return (
     <>
       <button className="quiet keys" onClick={() => setOpen(true)}>
-        Keyboard
+        Shortcuts
       </button>
       {open && (
-        <Dialog title="Keyboard" onClose={() => setOpen(false)}>
+        <Dialog title="Keyboard shortcuts" onClose={() => setOpen(false)}>
           <ul className="choices">
             {KEYS.map(([key, what]) => (
               <li key={key}>

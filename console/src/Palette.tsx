@@ -11,7 +11,9 @@ const MOST = 12;
 const PAGES = new Map([
   ...PLACES.map(({ name, href }) => [name, href] as const),
   ...["Users", "ACLs", "Quotas"].map((name) => [name, `/security?tab=${name.toLowerCase()}`] as const),
-  ...["Brokers", "Quorum", "Disks", "Moves"].map((name) => [name, `/cluster?tab=${name.toLowerCase()}`] as const),
+  ...["Brokers", "Quorum", "Disks", "Reassignments"].map(
+    (name) => [name, `/cluster?tab=${name.toLowerCase()}`] as const,
+  ),
 ]);
 
 export function Palette() {
@@ -93,7 +95,7 @@ function Choices({ onClose }: { onClose: () => void }) {
           setAt(0);
         }}
       />
-      <ul id="choices" className="choices" role="listbox" aria-label="Found" hidden={!found.length}>
+      <ul id="choices" className="choices" role="listbox" aria-label="Results" hidden={!found.length}>
         {found.map(({ kind, name, href }, n) => (
           <li
             key={href}
@@ -110,7 +112,7 @@ function Choices({ onClose }: { onClose: () => void }) {
       </ul>
       {!found.length && (
         <p className="muted" role="status">
-          Nothing has such a name.
+          No results.
         </p>
       )}
     </Dialog>

@@ -37,7 +37,7 @@ export function SignIn({ session }: { session: Session }) {
           <img src="/ui/icon.svg" alt="" width={26} height={26} />
           Sign in to Gracchus
         </h1>
-        <p className="muted">As a user of the cluster. You see and do what its ACLs allow you.</p>
+        <p className="muted">Use your Kafka credentials. The cluster's ACLs determine your access.</p>
         {mechanism === "password" ? (
           <>
             <TextField label="User" autoFocus required autoComplete="username" value={user} onChange={setUser} />

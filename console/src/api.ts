@@ -37,13 +37,13 @@ async function request(method: string, to: string, body: unknown, signal?: Abort
   const headers: Record<string, string> = {};
   if (body !== undefined) headers["Content-Type"] = "application/json";
   const response = await fetch(`/api${to}`, { method, headers, signal, body: JSON.stringify(body) }).catch((error) => {
-    throw signal?.aborted ? error : new ApiError(0, 0, "the node does not answer");
+    throw signal?.aborted ? error : new ApiError(0, 0, "cannot connect to the node");
   });
   if (response.ok) return response;
   if (response.status === 401 && to !== "/session") void queries.invalidateQueries({ queryKey: ["/session"] });
   const refusal: { error_code?: number; message?: string } = await response.json().catch(() => ({}));
   const { status } = response;
-  throw new ApiError(status, refusal.error_code ?? status, refusal.message ?? `the node answered ${status}`);
+  throw new ApiError(status, refusal.error_code ?? status, refusal.message ?? `HTTP status ${status}`);
 }
 
 export async function send<T>(method: string, to: string, body?: unknown, signal?: AbortSignal): Promise<T> {

@@ -81,7 +81,7 @@ async function applied(plans: Plan[]): Promise<string> {
     done.push(message);
     if (failures.length) throw new Error([...done, ...failures].join("\n"));
   }
-  return done.length > 3 ? `${plural(done.length, "change")} made` : done.join("; ");
+  return done.length > 3 ? `${plural(done.length, "change")} applied` : done.join("; ");
 }
 
 function Proposed({ title, change, onDone }: Proposal) {
@@ -99,7 +99,7 @@ async function brief(change: Change): Promise<Brief> {
   const plan = await planned(change);
   const steps = [
     ...plan.steps.map(
-      ({ what, before, after }) => `${what}: ${before == null ? "" : `${before} → `}${after ?? "gone"}`,
+      ({ what, before, after }) => `${what}: ${before == null ? "" : `${before} → `}${after ?? "removed"}`,
     ),
     ...plan.offsets.map((it) => `${it.topic}-${it.partition}: ${count(it.before)} → ${count(it.offset)}`),
   ];
@@ -108,17 +108,17 @@ async function brief(change: Change): Promise<Brief> {
 }
 
 const STEPS: Column<Step>[] = [
-  { title: "What", value: (step) => step.what },
-  { title: "Now", value: (step) => step.before },
-  { title: "Afterwards", value: (step) => step.after },
+  { title: "Item", value: (step) => step.what },
+  { title: "Current", value: (step) => step.before },
+  { title: "New", value: (step) => step.after },
 ];
 
 const OFFSETS: Column<OffsetMove>[] = [
   { title: "Partition", cell: (move) => `${move.topic}-${move.partition}` },
-  numbers("Offset now", (move) => move.before),
-  numbers("Offset after", (move) => move.offset),
-  numbers("Lag now", (move) => move.lag_before),
-  numbers("Lag after", (move) => move.lag),
+  numbers("Current offset", (move) => move.before),
+  numbers("New offset", (move) => move.offset),
+  numbers("Current lag", (move) => move.lag_before),
+  numbers("New lag", (move) => move.lag),
 ];
 
 function shown(plans: Plan[]): Shown {
@@ -127,7 +127,7 @@ function shown(plans: Plan[]): Shown {
     <>
       {steps.length > 0 && (
         <div className={steps.length <= ALWAYS_RENDERED ? "wrapped" : undefined}>
-          <Table label="Steps" rows={steps} columns={STEPS} rowKey={(step) => JSON.stringify(step)} />
+          <Table label="Changes" rows={steps} columns={STEPS} rowKey={(step) => JSON.stringify(step)} />
         </div>
       )}
       {offsets.length > 0 && (

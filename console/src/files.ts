@@ -6,14 +6,14 @@ const FILE_BYTES_MAX = 16 << 20;
 
 export async function readBytes(file: File): Promise<Uint8Array> {
   if (file.size > FILE_BYTES_MAX)
-    throw new Error(`it has ${bytes(file.size)}, and the limit is ${bytes(FILE_BYTES_MAX)}`);
+    throw new Error(`file size ${bytes(file.size)} exceeds the limit of ${bytes(FILE_BYTES_MAX)}`);
   return new Uint8Array(await file.arrayBuffer());
 }
 
 /** By the byte order mark, or by the zero bytes that ASCII has in UTF-16. */
 function encodingOf(content: Uint8Array): string {
   const head = String.fromCharCode(...content.subarray(0, 4));
-  if (head === "\xff\xfe\0\0" || head === "\0\0\xfe\xff") throw new Error("it is UTF-32; save it as UTF-8");
+  if (head === "\xff\xfe\0\0" || head === "\0\0\xfe\xff") throw new Error("UTF-32 is unsupported; use UTF-8");
   if (/^(\xff\xfe|([\s!-~]\0){2})/.test(head)) return "UTF-16LE";
   if (/^(\xfe\xff|(\0[\s!-~]){2})/.test(head)) return "UTF-16BE";
   return "UTF-8";
@@ -32,8 +32,8 @@ function decode(content: Uint8Array): string {
 /** Without a byte order mark or blank last lines, and with LF as the line end. */
 export function textOf(content: Uint8Array): string {
   const text = decode(content).replace(/\r\n?/g, "\n");
-  if (text.includes("\0")) throw new Error("it has NUL bytes, and is not text in UTF-8 or UTF-16");
-  if (!text.trim()) throw new Error("it is empty");
+  if (text.includes("\0")) throw new Error("the file contains NUL bytes and is not UTF-8 or UTF-16 text");
+  if (!text.trim()) throw new Error("the file is empty");
   const end = text.indexOf("\n", text.trimEnd().length);
   return end < 0 ? text : text.slice(0, end + 1);
 }

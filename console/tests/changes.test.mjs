@@ -28,7 +28,7 @@ drive("a topic is created, altered, emptied, cloned and deleted", async (page) =
   await tab(page, "Partitions");
   await page.locator('table[aria-rowcount="4"]').waitFor();
 
-  await press(page.locator(".page-head"), "Empty");
+  await press(page.locator(".page-head"), "Purge");
   await apply(page, topic);
 
   await press(page, "Clone");
@@ -39,7 +39,7 @@ drive("a topic is created, altered, emptied, cloned and deleted", async (page) =
   await press(page, "Delete 2 topics");
   await look(page, "plan");
   await apply(page, "2 topics");
-  await page.getByText("Nothing matches").waitFor();
+  await page.getByText("No results for").waitFor();
 });
 
 drive("a group of any name is found, reset and deleted", async (page) => {
@@ -58,7 +58,7 @@ drive("a group of any name is found, reset and deleted", async (page) => {
   await page.getByLabel(`Select ${topic}:1`).check();
   await look(page, "group");
   await press(page, "Reset 1 partition");
-  await fill(page, { To: "latest" });
+  await fill(page, { "Reset to": "latest" });
   const plan = await apply(page);
   assert(plan.includes(`${topic}-1`) && !plan.includes(`${topic}-0`), plan);
   await press(page, "Delete");
@@ -77,7 +77,7 @@ drive("a subject gets versions, which are checked, compared and deleted", async 
   await press(page, "New version");
   await fill(page, { Schema: record({ name: "weight", type: "int" }) });
   await press(page, "Check compatibility");
-  await page.getByText("It is not compatible").waitFor();
+  await page.getByText("Schema is incompatible").waitFor();
   await look(page, "new-version");
   await fill(page, { Schema: record({ name: "weight", type: "int", default: 0 }) });
   await apply(page);
@@ -111,7 +111,7 @@ drive("a user gets a password and a quota", async (page) => {
   await look(page, "users");
   await tab(page, "Quotas");
   await press(page, "Create quota");
-  await fill(page, { User: user, "Produce, in bytes a second": "1048576" });
+  await fill(page, { User: user, "Produce rate (bytes/s)": "1048576" });
   await apply(page);
   await row(page, user).getByText("1 MiB/s").waitFor();
   await look(page, "quotas");
@@ -124,7 +124,7 @@ drive("a topic gets a copy on each broker", async (page) => {
   const topic = unique("ledger");
   await change({ kind: "create_topic", topic, partitions: 2, replication_factor: 1 });
   await page.goto(`topics/${topic}?tab=partitions`);
-  await press(page.locator(".page-head"), "Move");
+  await press(page.locator(".page-head"), "Reassign");
   await dialog(page).getByRole("checkbox").first().waitFor();
   const brokers = await dialog(page).getByRole("checkbox").count();
   if (brokers === 1) return assert(await dialog(page).getByRole("button", { name: "Review" }).isDisabled());
@@ -138,7 +138,7 @@ drive("a consumer is granted a topic and a group", async (page) => {
   const user = unique("dave");
   await page.goto(`security?tab=acls&q=${user}`);
   await press(page, "Create ACLs");
-  await fill(page, { Principal: user, Topic: `${user}.`, Group: user, Matched: "prefixed" });
+  await fill(page, { Principal: user, Topic: `${user}.`, Group: user, "Pattern type": "prefixed" });
   await look(page, "create-acls");
   await apply(page);
   await page.locator('table[aria-rowcount="4"]').waitFor();
@@ -146,7 +146,7 @@ drive("a consumer is granted a topic and a group", async (page) => {
   await page.getByLabel("Select all").check();
   await press(page, "Delete 3 ACLs");
   await apply(page, "3 ACLs");
-  await page.getByText("Nothing matches").waitFor();
+  await page.getByText("No results for").waitFor();
 });
 
 drive("a plan that is cancelled leads back to its form", async (page) => {

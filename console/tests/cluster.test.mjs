@@ -17,13 +17,13 @@ onCluster({
 
 drive("the overview tells of health, and the cluster's page of quorum, disks, journals and recovery", async (page) => {
   await page.goto(cluster.origin);
-  await page.getByText("All is well").waitFor();
+  await page.getByText("Healthy", { exact: true }).waitFor();
   await fact(page, "Brokers", NODES);
   await follow(page, "Cluster");
   for (const [name, text, count] of [
     ["Brokers", "127.0.0.1", NODES],
     ["Quorum", /leader|voter/, NODES],
-    ["Disks", "in use", NODES],
+    ["Disks", "online", NODES],
   ]) {
     await tab(page, name);
     await eventually(async () => assert.equal(await row(page, text).count(), count));
@@ -31,7 +31,7 @@ drive("the overview tells of health, and the cluster's page of quorum, disks, jo
   }
   await tab(page, "This node");
   await fact(page, "Journal", ".+");
-  await fact(page, "Segments damaged now", "0");
+  await fact(page, "Corrupt segments", "0");
   await look(page, "this-node");
 });
 
@@ -71,7 +71,7 @@ drive("groups of every kind show members and lag, and a reset is previewed", asy
   await follow(page, "resting");
   await fact(page, "Lag", "20");
   await press(page, "Reset offsets");
-  await fill(page, { To: "shift", Records: "-4" });
+  await fill(page, { "Reset to": "shift", Records: "-4" });
   await press(page, "Review");
   await row(page, /^work-01062024$/).waitFor();
   await look(page, "reset");
@@ -84,7 +84,7 @@ drive("groups of every kind show members and lag, and a reset is previewed", asy
   await follow(page, "queue");
   await fact(page, "Members", "0");
   await press(page, "Reset offsets");
-  await fill(page, { To: "offset", Offset: "25" });
+  await fill(page, { "Reset to": "offset", Offset: "25" });
   await apply(page, "queue");
   await fact(page, "Lag", "5");
 });
@@ -103,7 +103,7 @@ drive("a transaction that hangs is aborted where it begins, an open one by its i
   await look(page, "hanging");
   await press(row(page, "4711"), "Abort");
   assert.match(await apply(page, "books"), /gracchus txn abort/);
-  await page.getByText("None hangs").waitFor();
+  await page.getByText("No hanging transactions").waitFor();
   await press(row(page, "slow"), "Abort");
   await apply(page, "slow");
   await eventually(async () => assert.equal(await committed(), "record 0\nrecord 1\nbehind\n"));
@@ -127,25 +127,25 @@ drive(
     await cluster.run("topic create heavy -p 1 -r 1");
     await cluster.run("perf produce heavy -n 1500 -s 100000");
     await page.goto("topics/heavy?tab=partitions");
-    await press(page.getByRole("table"), "Move");
-    await fill(page, { Brokers: "1, 2, 3", "Throttle for each broker, in MiB/s": "1" });
+    await press(page.getByRole("table"), "Reassign");
+    await fill(page, { Brokers: "1, 2, 3", "Throttle per broker (MiB/s)": "1" });
     assert.match(await apply(page), /per.second=1048576/);
-    await page.getByText("joining").first().waitFor();
-    await page.goto("cluster?tab=moves");
+    await page.getByText("· adding").first().waitFor();
+    await page.goto("cluster?tab=reassignments");
     await row(page, "1 MiB/s").first().waitFor();
     await row(page, "heavy").waitFor();
     await look(page, "moves");
     await press(row(page, "heavy"), "Cancel");
     await apply(page);
-    await page.getByText("Nothing moves").waitFor();
+    await page.getByText("No reassignments in progress").waitFor();
     await follow(page, "Broker 1");
     await press(row(page, "reassignment.max.bytes.per.second"), "Unset");
     await apply(page);
-    await page.goto("cluster?tab=moves");
+    await page.goto("cluster?tab=reassignments");
     await row(page, "Broker 2").waitFor();
     assert.equal(await row(page, "Broker 1").count(), 0);
     await page.goto("topics/heavy");
-    await fact(page, "In sync", "1 of 1");
+    await fact(page, "In-sync replicas", "1 of 1");
     await cluster.run("topic delete heavy");
   },
   SEVERAL,
@@ -161,20 +161,20 @@ drive(
       records(5).map((it) => ({ ...it, partition: 0 })),
     );
     await page.goto("");
-    await page.getByText("Needs attention").waitFor();
+    await page.getByText("Unhealthy").waitFor();
     await page.getByText("1 of 3 brokers offline (id 3)").waitFor();
     await fact(page, "Brokers", "2 of 3 online");
-    await page.getByText("with copies out of sync").waitFor();
+    await page.getByText(/partitions? under-replicated/).waitFor();
     await look(page, "attention");
     await page.goto("topics/spread?tab=partitions");
-    await fact(page, "In sync", "6 of 9");
+    await fact(page, "In-sync replicas", "6 of 9");
     await page
       .getByText(/^3 · (offline|out of sync)/)
       .first()
       .waitFor();
     await look(page, "out-of-sync");
     cluster.startNode(cluster.nodes[2]);
-    await fact(page, "In sync", "9 of 9");
+    await fact(page, "In-sync replicas", "9 of 9");
     await page.getByText("not preferred").waitFor();
     await press(page, "Elect leaders");
     assert.match(await apply(page), /gracchus partition elect/);

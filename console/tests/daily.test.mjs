@@ -70,7 +70,7 @@ drive("a new message begins as an example of the topic's schema", async (page) =
 drive("a key is deleted from its row", async (page) => {
   await page.goto(`topics/${await orders({ "cleanup.policy": "compact" })}`);
   await row(page, "order-2").hover();
-  await press(page, "Delete the key of this message");
+  await press(page, "Produce a tombstone for this key");
   await press(dialog(page), "Produce");
   await row(page, "order-2").filter({ hasText: "null" }).waitFor();
 });
@@ -81,7 +81,7 @@ drive("topics are saved as CSV, and emptied together", async (page) => {
   const [download] = await Promise.all([page.waitForEvent("download"), press(page, "Export as CSV")]);
   assert.match(readFileSync(await download.path(), "utf8"), new RegExp(`^"${topics[0]}",1,\\d,5,`, "m"));
   for (const topic of topics) await page.getByLabel(`Select ${topic}`).click();
-  await press(page, "Empty 2 topics");
+  await press(page, "Purge 2 topics");
   await confirm(page, "2 topics");
   for (const topic of topics) {
     await page.goto(`topics/${topic}`);
@@ -104,7 +104,7 @@ drive("a field is a column, and records are deleted up to one", async (page) => 
   await page.getByLabel("Columns").fill("value.total");
   await page.keyboard.press("Enter");
   await page.getByRole("gridcell", { name: "111", exact: true }).click();
-  await press(page, "Delete this and all before it");
+  await press(page, "Delete up to and including this offset");
   await confirm(page, topic);
   await page.getByText("3 messages").waitFor();
 });
@@ -119,8 +119,8 @@ drive("a plan that somebody has overtaken is made anew, and not applied", async 
   const kept = async () => (await (await page.request.get(`/api/topic?name=${topic}`)).json()).topic.settings;
   while ((await kept())["retention.ms"] !== "-1");
   await press(page, "Apply now");
-  await page.getByText("Nothing was done").waitFor();
-  await page.getByText("deleted, for good").waitFor();
+  await page.getByText("No changes applied").waitFor();
+  await page.getByText("permanently deleted").waitFor();
   assert(await page.getByRole("button", { name: "Apply now" }).isDisabled());
   assert.equal((await kept())["retention.ms"], "-1");
 });

@@ -11,9 +11,7 @@ const utf16 = (text) => Buffer.from(text, "utf16le");
 const values = async (topic) => (await cluster.consume(topic)).map((it) => it.value);
 const shown = (page) => dialog(page).getByLabel("Value", { exact: true }).inputValue();
 const upload = (page, name, content) =>
-  page
-    .getByLabel("Fill the value from a file")
-    .setInputFiles({ name, mimeType: "text/plain", buffer: Buffer.from(content) });
+  page.getByLabel("Load value from file").setInputFiles({ name, mimeType: "text/plain", buffer: Buffer.from(content) });
 
 async function produceTo(page, topic) {
   await cluster.run(`topic create ${topic} -p 1`);
@@ -44,11 +42,11 @@ drive("a file that is not text is refused with the cause, and its bytes can be p
   const cp1252 = Buffer.from(WINDOWS, "latin1");
   await produceTo(page, "refused");
   for (const [name, content, cause] of [
-    ["large", Buffer.alloc(17 << 20), "it has 17 MiB, and the limit is 16 MiB"],
-    ["utf-32", [255, 254, 0, 0, 97, 0, 0, 0], "it is UTF-32"],
+    ["large", Buffer.alloc(17 << 20), "file size 17 MiB exceeds the limit of 16 MiB"],
+    ["utf-32", [255, 254, 0, 0, 97, 0, 0, 0], "UTF-32 is unsupported"],
     ["truncated", [255, 254, 97, 0, 98], "line 1 is not valid UTF-16LE"],
-    ["binary", [0, 0, 0, 0, 1, 2], "it has NUL bytes"],
-    ["empty", "\ufeff", "it is empty"],
+    ["binary", [0, 0, 0, 0, 1, 2], "the file contains NUL bytes"],
+    ["empty", "\ufeff", "the file is empty"],
     ["excel.csv", cp1252, "line 2 is not valid UTF-8"],
   ]) {
     await upload(page, name, content);
@@ -56,7 +54,7 @@ drive("a file that is not text is refused with the cause, and its bytes can be p
     assert.equal(await shown(page), "");
   }
   await look(page, "refused-file");
-  await press(page, "Use its exact bytes");
+  await press(page, "Use raw bytes");
   await apply(page);
   assert.deepEqual(await values("refused"), [{ base64: cp1252.toString("base64") }]);
 });
@@ -84,5 +82,5 @@ drive("the example of an Avro decimal is valid", async (page) => {
     schema: JSON.stringify({ type: "record", name: "R", fields }),
   });
   await produceTo(page, "sums");
-  await dialog(page).getByText("Write 1 message of 7 B").waitFor();
+  await dialog(page).getByText("Write 1 message (7 B)").waitFor();
 });

@@ -47,17 +47,17 @@ drive("messages are found by offset, time, partition and key", async (page) => {
   await fact(page, "Records", "600");
   await status(page, "600 messages");
   await first(page, '"id":599,');
-  await page.getByLabel("Begin").selectOption("Oldest");
+  await page.getByLabel("Start from").selectOption("Oldest");
   await first(page, '"id":0,');
   await search(page, "Partitions", "1");
   await status(page, "200 messages");
-  await page.getByLabel("Begin").selectOption("From an offset on");
+  await page.getByLabel("Start from").selectOption("Offset, forward");
   await search(page, "Offset", "150");
   await status(page, /^50 messages/);
   await first(page, '"id":451,');
   await search(page, "Partitions", "");
-  await page.getByLabel("Begin").selectOption("From a time on");
-  await search(page, "Time", new Date(MIDNIGHT + 500 * 60_000).toISOString().slice(0, 16));
+  await page.getByLabel("Start from").selectOption("Timestamp, forward");
+  await search(page, "Timestamp", new Date(MIDNIGHT + 500 * 60_000).toISOString().slice(0, 16));
   await status(page, "100 messages");
   await first(page, '"id":500,');
   await search(page, "Key", "customer-7");
@@ -73,7 +73,7 @@ drive("a filter in CEL is saved, and shared by its link", async (page) => {
   await page.goto("topics/orders");
   await search(page, "Filter", '"total":4710');
   await status(page, /^1 match in 600/);
-  await page.getByLabel("Kind of filter").selectOption("CEL");
+  await page.getByLabel("Filter type").selectOption("CEL");
   await search(page, "Filter", "value.total >");
   await page.getByRole("alert").waitFor();
   await look(page, "wrong-filter");
@@ -103,7 +103,7 @@ drive("a tail shows what comes, filtered, and stands still when paused", async (
   await first(page, "hit one");
   await press(page, "Pause");
   await cluster.produce("clicks", [{ value: "hit two" }]);
-  await status(page, "2 received, 1 since the pause");
+  await status(page, "2 received, 1 while paused");
   assert.equal(await row(page, /hit two|miss/).count(), 0);
   await look(page, "live");
   await press(page, "Resume");
@@ -154,7 +154,7 @@ drive("messages are produced: one, again, edited, and many", async (page) => {
   await topicWith(page, "notes");
   await press(page, "Produce");
   await fill(page, { Key: "k", Value: '{"n":1}' });
-  await press(page, "Add a header");
+  await press(page, "Add header");
   await fill(page, { "Name of header 1": "trace", "Value of header 1": "abc" });
   await look(page, "produce");
   assert.match(await apply(page), /gracchus produce/);
@@ -195,7 +195,7 @@ drive("dead letters are redriven to where they came from, with a plan first", as
   await press(page, "Redrive or copy");
   await press(page, "Review");
   await page.getByText("Write 2 messages to mails").waitFor();
-  await page.getByText("1 message left out").waitFor();
+  await page.getByText("1 message skipped").waitFor();
   await look(page, "redrive");
   assert.deepEqual(await values("mails"), []);
   await apply(page);
@@ -286,6 +286,6 @@ drive("a small screen has room for every page", async (page) => {
   await row(page, '"id":599,').click();
   await pane(page).getByText("5990").waitFor();
   await fits("message");
-  await press(page.locator(".page-head"), "Empty");
+  await press(page.locator(".page-head"), "Purge");
   await fits("plan");
 });

@@ -80,7 +80,7 @@ drive("who may read one topic sees no other, and changes nothing", async (page) 
     await page.getByRole("heading", { name, level: 1 }).waitFor();
     await page.locator(".loading").first().waitFor({ state: "detached" });
     if (["Overview", "Security"].includes(name)) await look(page, `denied-${name.toLowerCase()}`);
-    assert.doesNotMatch(await page.content(), /salaries|alice|This page failed/);
+    assert.doesNotMatch(await page.content(), /salaries|alice|Page failed to load/);
   }
   await follow(page, "news");
   await row(page, "for all").waitFor();
@@ -88,10 +88,10 @@ drive("who may read one topic sees no other, and changes nothing", async (page) 
   await press(page, "Produce");
   await fill(page, { Value: "by bob" });
   await press(page, "Review");
-  await page.getByText("you may not write to topic").waitFor();
+  await page.getByText("requires Write on topic").waitFor();
   assert(await dialog(page).getByRole("button", { name: "Produce" }).isDisabled());
   await page.goto("topics/salaries");
-  await page.getByText("Not allowed").waitFor();
+  await page.getByText("Access denied").waitFor();
   await audited("User:bob", "salaries");
 });
 

@@ -75,7 +75,7 @@ drive("nothing of a link steers a terminal, and no cell is a formula after a sem
   ]);
   await page.context().grantPermissions(["clipboard-read", "clipboard-write"]);
   await page.goto("sql?q=select%1b[201~%03id%0a%7f'");
-  await press(page, "Copy as a command");
+  await press(page, "Copy as command");
   await page.getByRole("button", { name: "Copied" }).waitFor();
   assert.equal(
     await page.evaluate(() => navigator.clipboard.readText()),

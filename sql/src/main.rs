@@ -26,7 +26,7 @@ const STACK_BYTES: usize = 256 << 20;
 fn main() -> ExitCode {
     if std::env::args().nth(1).is_some() {
         eprintln!(
-            "this is the engine behind `gracchus sql \"select ..\"`; keep it beside `gracchus`, or in the PATH"
+            "this is the engine for `gracchus sql \"select ..\"`; install it next to `gracchus` or in PATH"
         );
         return ExitCode::from(2);
     }
@@ -55,8 +55,8 @@ fn serve(pipe: &Arc<Pipe>) -> datafusion::error::Result<()> {
             .downcast_ref::<String>()
             .is_some_and(|it| it.contains("allocate"))
         {
-            true => exec_err!("the query needs more memory than it may have; ask for less at once"),
-            false => exec_err!("the engine has met a fault of its own"),
+            true => exec_err!("the query exceeds the memory limit; select less data"),
+            false => exec_err!("internal error in the SQL engine"),
         }
     })
 }

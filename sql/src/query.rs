@@ -39,7 +39,7 @@ pub(crate) async fn run(query: &Query, pipe: &Arc<Pipe>) -> Result<()> {
         .is_some_and(|word| word.eq_ignore_ascii_case("show "))
     {
         return plan_err!(
-            "every topic is a table: `gracchus topic list` names them, `describe TOPIC` its columns"
+            "SHOW is unsupported; use `gracchus topic list` for tables and `describe TOPIC` for columns"
         );
     }
     // The generic dialect takes `select a, offset` for a trailing comma.
@@ -48,7 +48,7 @@ pub(crate) async fn run(query: &Query, pipe: &Arc<Pipe>) -> Result<()> {
         .sql_to_statement(&query.sql, &Dialect::PostgreSQL)?;
     for table in context.state().resolve_table_references(&statement)? {
         if table.schema().is_some() {
-            return plan_err!("a topic with a dot in its name is written in double quotes: \"{table}\"");
+            return plan_err!("a topic name that contains a dot requires double quotes: \"{table}\"");
         }
         if !context.state().table_functions().contains_key(table.table())
             || !is_called(&query.sql, table.table())
@@ -124,7 +124,7 @@ fn context(query: &Query) -> Result<SessionContext> {
 fn json_get(arguments: &[ColumnarValue]) -> Result<ColumnarValue> {
     let arguments = ColumnarValue::values_to_arrays(arguments)?;
     let [texts, paths] = &arguments[..] else {
-        return plan_err!("json_get takes a text and a path");
+        return plan_err!("json_get expects two arguments: a JSON string and a path");
     };
     let found = texts
         .as_string::<i32>()

@@ -163,8 +163,8 @@ impl Scan {
         let column = array(field.data_type(), &values, &mut misfits)?;
         if misfits > 0 && !self.readings.has_warned.swap(true, Ordering::Relaxed) {
             self.readings.pipe.say(&Said::Warning(format!(
-                "some fields of `{}` have another type than at the topic's ends, and are read as null; \
-                 json_get(value_text, 'path') reads them as text",
+                "some fields of `{}` do not match the type inferred from its first and last records and are \
+                 read as null; use json_get(value_text, 'path') to read them as text",
                 self.topic
             )))?;
         }

@@ -8,10 +8,10 @@ import { type Change, FORMATS, useSaved, type View } from "./view";
 const BEGINNINGS = [
   ["", "Newest"],
   ["oldest", "Oldest"],
-  ["oldest offset", "From an offset on"],
-  ["offset", "From an offset back"],
-  ["oldest time", "From a time on"],
-  ["time", "From a time back"],
+  ["oldest offset", "Offset, forward"],
+  ["offset", "Offset, backward"],
+  ["oldest time", "Timestamp, forward"],
+  ["time", "Timestamp, backward"],
 ] as const;
 const FORMAT_OPTIONS = Object.entries(FORMATS).map(([name, text]) => [name === "auto" ? "" : name, text] as const);
 const EXAMPLES = [
@@ -84,7 +84,7 @@ export function Controls({ view, change, onSearch }: { view: View; change: Chang
     >
       <div className="row">
         <select
-          aria-label="Kind of filter"
+          aria-label="Filter type"
           value={shown.language}
           onChange={(event) => (setChosen(true), type("language")(event.target.value))}
         >
@@ -115,12 +115,12 @@ export function Controls({ view, change, onSearch }: { view: View; change: Chang
       </div>
       {isCel && (
         <details>
-          <summary className="muted">Examples of CEL</summary>
+          <summary className="muted">CEL examples</summary>
           <pre className="mono">{EXAMPLES.join("\n")}</pre>
         </details>
       )}
       <div className="row">
-        <Select<string> label="Begin" value={`${view.order} ${by}`.trim()} onChange={begin} options={BEGINNINGS} />
+        <Select<string> label="Start from" value={`${view.order} ${by}`.trim()} onChange={begin} options={BEGINNINGS} />
         {by === "offset" && (
           <TextField
             label="Offset"
@@ -131,12 +131,12 @@ export function Controls({ view, change, onSearch }: { view: View; change: Chang
             onChange={type("offset")}
           />
         )}
-        {by === "time" && timeField("time", "Time")}
+        {by === "time" && timeField("time", "Timestamp")}
         <TextField
           label="Partitions"
           size={8}
           placeholder="all"
-          title="As 0,2,5-9"
+          title="For example 0,2,5-9"
           value={shown.partitions}
           onChange={type("partitions")}
         />
@@ -166,9 +166,9 @@ export function Controls({ view, change, onSearch }: { view: View; change: Chang
             onChange={(value_format) => choose({ value_format })}
             options={FORMAT_OPTIONS}
           />
-          {timeField("until", "End at")}
+          {timeField("until", "End timestamp")}
           <Checkbox
-            label="Committed only"
+            label="Read committed"
             value={Boolean(view.committed)}
             onChange={(on) => choose({ committed: on ? "1" : "" })}
           />
@@ -205,7 +205,7 @@ function SavedFilters({ view, change }: { view: View; change: Change }) {
         disabled={!current && !view.filter && !view.key}
         onClick={() => (current ? keep(current, null) : setName(""))}
       >
-        {current ? "Forget filter" : "Save filter"}
+        {current ? "Delete filter" : "Save filter"}
       </button>
       {name !== null &&
         createPortal(
@@ -221,7 +221,7 @@ function SavedFilters({ view, change }: { view: View; change: Change }) {
           >
             <TextField
               label="Name"
-              hint="It is kept in this browser. To share it, copy the address."
+              hint="Saved in this browser. To share the filter, copy the page URL."
               value={name}
               onChange={setName}
             />

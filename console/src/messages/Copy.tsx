@@ -15,7 +15,7 @@ interface Props {
 }
 
 const TARGETS = [
-  ["origin", "Where each came from, by its headers"],
+  ["origin", "Original topic (from headers)"],
   ["named", "Another topic"],
 ] as const;
 
@@ -29,8 +29,8 @@ export function Redrive({ topic, wanted, onClose, onDone }: Props & { wanted: As
   const which = wanted.places
     ? "The selected messages"
     : isFiltered(wanted)
-      ? "All messages that pass the filter"
-      : "All messages of the table";
+      ? "All messages that match the filter"
+      : "All listed messages";
   const actions = (
     <button type="submit" className="primary">
       Review
@@ -40,18 +40,18 @@ export function Redrive({ topic, wanted, onClose, onDone }: Props & { wanted: As
     <>
       <Dialog title="Redrive or copy" onClose={onClose} onSubmit={() => setPlanning(true)} actions={actions}>
         <p>
-          {which} are written again with the same bytes. They stay in {topic}.
+          {which} will be copied byte for byte. The originals remain in {topic}.
         </p>
         <Select
-          label="To"
-          hint="The dead letters of Kafka Connect, Kafka Streams, Spring and share groups say where they came from."
+          label="Destination"
+          hint="Kafka Connect, Kafka Streams, Spring and share groups name the original topic in dead-letter headers."
           value={kind}
           onChange={setKind}
           options={TARGETS}
         />
         {kind === "named" && <TextField label="Target topic" required value={target} onChange={setTarget} />}
-        <Checkbox label="Keep the headers that tell of the error" value={keeps} onChange={setKeeps} />
-        <Checkbox label="Choose partitions anew, by key" value={repartition} onChange={setRepartition} />
+        <Checkbox label="Keep error headers" value={keeps} onChange={setKeeps} />
+        <Checkbox label="Repartition by key" value={repartition} onChange={setRepartition} />
       </Dialog>
       {isPlanning && (
         <CopyPlan
@@ -89,12 +89,12 @@ export function CopyPlan({ topic, verb, order: first, onClose, onDone }: Props &
   const plan = async () => shown((planned.current = await post<WritePlan>(`${to}/plan`, order)));
   const apply = async () => {
     const [plan, controller] = [planned.current, new AbortController()];
-    if (!plan) throw new Error("this plan was applied; close it, or plan what is left");
-    if (!plan.targets.length) throw new Error("there is nothing to write");
+    if (!plan) throw new Error("this plan was already applied; close it, or review the remaining messages");
+    if (!plan.targets.length) throw new Error("no messages to write");
     planned.current = null;
     setEnding(controller);
     let last: Account = { written: [], last: null, unwritten: [], rest: plan.ranges, failure: null };
-    let failure: string | null = "the connection ended; a few more than are counted may be written";
+    let failure: string | null = "connection lost; more messages than shown may have been written";
     try {
       for await (const { event, data } of events(to, controller.signal, {
         ...order,
@@ -105,7 +105,7 @@ export function CopyPlan({ topic, verb, order: first, onClose, onDone }: Props &
         if (event === "done") failure = last.failure;
       }
     } catch (error) {
-      failure = `${controller.signal.aborted ? "it was stopped" : (error as Error).message}; a few more than are counted may be written`;
+      failure = `${controller.signal.aborted ? "stopped" : (error as Error).message}; more messages than shown may have been written`;
     }
     setEnding(null);
     setAccount({ ...last, failure });
@@ -130,12 +130,12 @@ export function CopyPlan({ topic, verb, order: first, onClose, onDone }: Props &
 
 function shown(plan: WritePlan): Shown {
   const steps = plan.targets.map((it) => `Write ${plural(it.records, "message")} to ${it.topic}.`);
-  const warnings = plan.skipped.map((it) => `${plural(it.records, "message")} left out: ${it.reason}.`);
+  const warnings = plan.skipped.map((it) => `${plural(it.records, "message")} skipped: ${it.reason}.`);
   if (plan.without_origin)
-    warnings.unshift(`${plural(plan.without_origin, "message")} left out: no header tells the origin.`);
-  if (plan.beyond) warnings.push("There was no time to read all: this plan is of the offsets below alone.");
-  if (!steps.length) return { steps: ["Nothing would be written."], warnings };
-  steps.push(`They have ${bytes(plan.bytes)}. What arrives meanwhile is left alone.`);
+    warnings.unshift(`${plural(plan.without_origin, "message")} skipped: no header names the original topic.`);
+  if (plan.beyond) warnings.push("The scan timed out. This plan covers only the offsets below.");
+  if (!steps.length) return { steps: ["No messages to write."], warnings };
+  steps.push(`Total size: ${bytes(plan.bytes)}. Messages that arrive later are not included.`);
   return { steps, warnings, command: plan.command, detail: <Progress plan={plan} /> };
 }
 
@@ -145,8 +145,8 @@ function Progress({ plan }: { plan: WritePlan }) {
   const unwritten = account?.unwritten ?? [];
   const lines = account?.failure && [
     ...account.written.map((it) => `written to ${it.topic}: ${it.records}`),
-    ...spanLines(account.rest).map((it) => `not reached, ${it}`),
-    ...unwritten.map((it) => `${it.unsure ? "perhaps" : "not"} written, ${it.partition}:${it.offset}: ${it.reason}`),
+    ...spanLines(account.rest).map((it) => `not processed, ${it}`),
+    ...unwritten.map((it) => `${it.unsure ? "possibly" : "not"} written, ${it.partition}:${it.offset}: ${it.reason}`),
   ];
   const anew = (text: string, changes: Asked) => (
     <button type="button" onClick={() => planAnew(changes)}>
@@ -155,12 +155,12 @@ function Progress({ plan }: { plan: WritePlan }) {
   );
   return (
     <>
-      <h3>{lines ? "What became of it" : "What is read"}</h3>
+      <h3>{lines ? "Result" : "Source offsets"}</h3>
       <Code text={(lines || spanLines(plan.ranges)).join("\n")} />
       <div className="row">
         {(stop || account) && (
           <>
-            <progress aria-label="Written" max={all} value={written} />
+            <progress aria-label="Messages written" max={all} value={written} />
             <span>
               {count(written)} of {count(all)} written
             </span>
@@ -171,13 +171,13 @@ function Progress({ plan }: { plan: WritePlan }) {
             Stop
           </button>
         )}
-        {lines && account.rest.length > 0 && anew("Plan what was not reached", { cursor: cursorOf(account.rest) })}
+        {lines && account.rest.length > 0 && anew("Review remaining messages", { cursor: cursorOf(account.rest) })}
         {lines &&
           unwritten.length > 0 &&
-          anew("Plan what was not written", {
+          anew("Review failed messages", {
             places: unwritten.map((it) => `${it.partition}:${it.offset}`).join(","),
           })}
-        {!stop && plan.beyond && anew("Plan what lies beyond instead", { cursor: plan.beyond })}
+        {!stop && plan.beyond && anew("Skip to the next offsets", { cursor: plan.beyond })}
       </div>
     </>
   );

@@ -41,7 +41,7 @@ export function FileField({ label, onText, onBytes }: Props) {
       {content && (
         <div>
           <button type="button" className="small" onClick={() => keepBytes(content)}>
-            Use its exact bytes
+            Use raw bytes
           </button>
         </div>
       )}

@@ -243,7 +243,7 @@ const Line = memo(function Line({ id, index, row, marks, isSelected, isCompacted
             {act("produce", "Edit and resend this message", "M2.5 13.5l.7-3L11 2.7 13.3 5l-7.8 7.8z")}
             {isCompacted &&
               row.key !== null &&
-              act("tombstone", "Delete the key of this message", "M4 4l8 8M12 4l-8 8")}
+              act("tombstone", "Produce a tombstone for this key", "M4 4l8 8M12 4l-8 8")}
           </div>
         </>
       ) : (

@@ -37,7 +37,7 @@ export const Pane = memo(function Pane(props: Props) {
         <h2>
           Partition {partition}, offset {offset}
         </h2>
-        <button type="button" className="quiet end" aria-label="Close the message" onClick={() => change({ at: "" })}>
+        <button type="button" className="quiet end" aria-label="Close message" onClick={() => change({ at: "" })}>
           ✕
         </button>
       </div>
@@ -56,15 +56,15 @@ export const Pane = memo(function Pane(props: Props) {
                 </button>
                 {key && !key.masked && key.text.length < 2000 && (
                   <button type="button" className="small" onClick={() => change({ key: key.text })}>
-                    All with this key
+                    Filter by this key
                   </button>
                 )}
                 <CopyButton label="Copy link" text={() => location.href} />
               </div>
               <Facts
                 facts={{
-                  Time: preciseTime(detail.timestamp),
-                  "Came from": origin ? (
+                  Timestamp: preciseTime(detail.timestamp),
+                  Origin: origin ? (
                     <Link href={path`/topics/${origin.topic}` + query({ at: there || null })}>
                       {origin.topic} {there}
                     </Link>
@@ -103,16 +103,16 @@ function Deleting({ topic, detail, onTombstone, onDeleted }: Props & { detail: D
       {onTombstone ? (
         key && (
           <button type="button" className="small danger" onClick={() => onTombstone(detail)}>
-            Delete this key
+            Produce tombstone
           </button>
         )
       ) : (
         <button
           type="button"
           className="small danger"
-          onClick={() => propose(`Delete ${topic}-${partition} up to offset ${offset}`, change, onDeleted)}
+          onClick={() => propose(`Delete ${topic}-${partition} through offset ${offset}`, change, onDeleted)}
         >
-          Delete this and all before it
+          Delete up to and including this offset
         </button>
       )}
     </div>
@@ -164,7 +164,7 @@ function Part({ name, part, download }: { name: string; part: Shown | null; down
       </div>
       {part?.problem && <Notice tone="warn">{part.problem}</Notice>}
       {part && <pre className={way === "Hex" ? "mono dump" : "mono"}>{body}</pre>}
-      {part && way === "Hex" && text.length < part.size * 2 && <p className="muted">A download has the rest.</p>}
+      {part && way === "Hex" && text.length < part.size * 2 && <p className="muted">Download to see all bytes.</p>}
     </>
   );
 }

@@ -15,16 +15,16 @@ import { messagesOf } from "./view";
 const ENCODINGS: [Encoding, string][] = [
   ["text", "Text"],
   ["json", "JSON"],
-  ["schema", "By a schema"],
+  ["schema", "Schema registry"],
   ["hex", "Hex"],
   ["base64", "Base64"],
-  ["integer", "Integer, 64 bits"],
+  ["integer", "Integer (64-bit)"],
   ["null", "Null"],
 ];
 const AMOUNTS = [
-  ["one", "One"],
-  ["lines", "One for each line of the value"],
-  ["export", "Lines of JSON, as exported"],
+  ["one", "Single message"],
+  ["lines", "One per line of the value"],
+  ["export", "JSON lines (export format)"],
 ] as const;
 
 const input = (encoding: Encoding, text = ""): Input => ({ encoding, text, subject: "", schema_id: null, message: "" });
@@ -45,7 +45,7 @@ function imported(text: string, like: Draft): Draft[] {
     if (it == null) return input("null");
     if (typeof it === "string") return like.encoding === "schema" ? { ...like, text: it } : input("text", it);
     if (typeof it.base64 === "string" && Object.keys(it).length === 1) return input("base64", it.base64);
-    throw new Error('a key or value is a text, null, or {"base64": ".."}');
+    throw new Error('a key or value must be a string, null or {"base64": ".."}');
   };
   return text.split("\n").flatMap((source, n) => {
     if (!source.trim()) return [];
@@ -72,7 +72,7 @@ function accounted({ written, last, unwritten, failure }: Account): string {
     return records === 1
       ? `Produced to partition ${last?.partition} at offset ${last?.offset}`
       : `Produced ${plural(records, "message")}`;
-  const numbers = unwritten.slice(0, 200).map((it) => `${it.offset + 1}${it.unsure ? " (perhaps written)" : ""}`);
+  const numbers = unwritten.slice(0, 200).map((it) => `${it.offset + 1}${it.unsure ? " (possibly written)" : ""}`);
   const others = unwritten.length > 200 ? ` and ${count(unwritten.length - 200)} more` : "";
   throw new Error(`${failure}. Written: ${count(records)}. Not written: message ${numbers.join(", ")}${others}`);
 }
@@ -92,11 +92,11 @@ export function Tombstone({ topic, original, onClose, onDone }: Props & { origin
   const production = { records, original: { topic, partition, offset } };
   const plan = async () => ({
     steps: [`Write a null value for the key ${key?.text.slice(0, 200)} to ${topic}-${partition}.`],
-    warnings: ["Readers take the key as deleted. Its earlier values go when the topic is next compacted."],
+    warnings: ["Consumers treat the key as deleted. Compaction will remove its earlier values."],
     command: (await post<WritePlan>(`${messagesOf(topic)}/produce/plan`, production)).command,
   });
   const apply = async () => accounted(await post<Account>(`${messagesOf(topic)}/produce`, production));
-  return <PlanDialog title="Delete this key" verb="Produce" {...{ plan, apply, onClose, onDone }} />;
+  return <PlanDialog title="Produce tombstone" verb="Produce" {...{ plan, apply, onClose, onDone }} />;
 }
 
 /** Where the topic has subjects, a new message is written by them, and begins as an example of theirs. */
@@ -167,7 +167,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
     const [path, planned] = [`${messagesOf(target)}/produce`, production()];
     const plan = await post<WritePlan>(`${path}/plan`, planned);
     const steps = plan.targets.map(
-      (it) => `Write ${plural(it.records, "message")} of ${bytes(plan.bytes)} to ${it.topic}.`,
+      (it) => `Write ${plural(it.records, "message")} (${bytes(plan.bytes)}) to ${it.topic}.`,
     );
     const isTombstone = draft.value.encoding === "null" && amount !== "export";
     const ofSplitting = amount === "lines" ? splitWarnings(draft.value.text) : [];
@@ -197,7 +197,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
   const anew = draft.partition === first.partition ? { partition: null } : {};
   const actions = (
     <>
-      <Checkbox label="Keep open for the next" value={stays} onChange={setStays} />
+      <Checkbox label="Keep dialog open" value={stays} onChange={setStays} />
       <button type="submit" className="primary">
         Review
       </button>
@@ -217,7 +217,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
         beneath={beneath}
       >
         {(original?.key?.masked || original?.value?.masked) && (
-          <Notice>Stars that are left where they are stand for what was there: that is written, not the stars.</Notice>
+          <Notice>Masked fields that you leave unchanged are produced with their original values.</Notice>
         )}
         <PartField
           name="Key"
@@ -248,7 +248,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
           />
           {!original && <Select label="Messages" value={amount} onChange={setAmount} options={AMOUNTS} />}
         </div>
-        {!original && <FileField label="Fill the value from a file" onText={fillText} onBytes={fillBytes} />}
+        {!original && <FileField label="Load value from file" onText={fillText} onBytes={fillBytes} />}
       </Dialog>
       {isPlanning && (
         <PlanDialog
@@ -279,7 +279,7 @@ function PartField({ name, rows, topic, value, hasOriginal, onChange }: PartProp
   const latest = useGet<Version>(isKnown ? versionPath(value.subject, "latest") : null).data;
   const mayBeProtobuf = !latest || latest.schemaType === "PROTOBUF";
   const list = useId();
-  const options: [Encoding, string][] = hasOriginal ? [...ENCODINGS, ["same", "As it is"]] : ENCODINGS;
+  const options: [Encoding, string][] = hasOriginal ? [...ENCODINGS, ["same", "Unchanged"]] : ENCODINGS;
   const choose = (encoding: Encoding) =>
     onChange({
       ...value,
@@ -317,7 +317,7 @@ function PartField({ name, rows, topic, value, hasOriginal, onChange }: PartProp
               <TextField
                 label={`${name} Protobuf message`}
                 size={12}
-                placeholder="the first"
+                placeholder="first in schema"
                 value={value.message}
                 onChange={(message) => onChange({ ...value, message })}
               />
@@ -390,7 +390,7 @@ function Headers({
           className="small"
           onClick={() => onChange([...headers, { name: "", value: input("text") }])}
         >
-          Add a header
+          Add header
         </button>
       </div>
     </fieldset>

@@ -77,7 +77,7 @@ export abstract class Feed {
       yield JSON.parse(data) as Found;
       if (event === "done") return;
     }
-    throw new ApiError(0, 0, "the node has ended the connection");
+    throw new ApiError(0, 0, "the node closed the connection");
   }
 }
 

@@ -50,7 +50,7 @@ function OfTopic({ topic, isCompacted }: Props) {
   const select = (places: string[], on: boolean) => {
     const next = new Set(selected);
     for (const place of places) next[on ? "add" : "delete"](place);
-    if (next.size > SELECTED) toast(`${count(SELECTED)} can be selected at most: take a filter for more`, "bad");
+    if (next.size > SELECTED) toast(`Cannot select more than ${count(SELECTED)} messages; use a filter`, "bad");
     else setSelected(next);
   };
   useKey("Escape", () => (view.at ? change({ at: "" }) : setSelected(new Set())));
@@ -87,7 +87,7 @@ function OfTopic({ topic, isCompacted }: Props) {
           {selected.size > 0 && (
             <>
               <button type="button" className="quiet" onClick={() => setSelected(new Set())}>
-                Unselect {count(selected.size)}
+                Deselect {count(selected.size)}
               </button>
               <button type="button" onClick={() => onAgain(places)}>
                 Produce selected again
@@ -167,7 +167,7 @@ function Status({ feed }: { feed: Feed }) {
   const { found } = feed;
   if (feed instanceof LiveFeed) {
     const told = [`${count(found?.matched ?? 0)} received`];
-    if (feed.isPaused) told.push(`${count(feed.waiting)} since the pause`);
+    if (feed.isPaused) told.push(`${count(feed.waiting)} while paused`);
     if (found?.missed) told.push(`${count(found.missed)} skipped to keep up`);
     return (
       <>
@@ -191,14 +191,14 @@ function Status({ feed }: { feed: Feed }) {
     <>
       {(feed.busy || (found?.cursor && !feed.isFull)) && (
         <button type="button" onClick={() => (feed.busy ? feed.stop() : feed.start())}>
-          {feed.busy ? "Stop" : "Search on"}
+          {feed.busy ? "Stop" : "Continue search"}
         </button>
       )}
-      {found && found.left > 0 && <progress aria-label="Searched" max={found.total} value={found.total - found.left} />}
+      {found && found.left > 0 && <progress aria-label="Scanned" max={found.total} value={found.total - found.left} />}
       <span className="muted" role="status" aria-busy={feed.busy}>
         {plural(feed.length, "match", "matches")} in {count(found?.scanned ?? 0)} scanned
-        {found?.left ? `, ${count(found.left)} left` : ""}
-        {feed.isFull && "; an export has them all"}
+        {found?.left ? `, ${count(found.left)} remaining` : ""}
+        {feed.isFull && "; export to get all matches"}
       </span>
     </>
   );
@@ -212,7 +212,7 @@ function Troubles({ feed }: { feed: Feed }) {
       <Failure error={feed.error} />
       {found?.failure && (
         <Notice>
-          The filter has no answer for {plural(found.failed, "message")}: {found.failure}
+          The filter failed on {plural(found.failed, "message")}: {found.failure}
         </Notice>
       )}
     </>

@@ -15,8 +15,8 @@ export function exportedLine(source: string): Line {
   if (source.trimStart().startsWith("[")) throw new Error("this is a JSON array; expected one object on each line");
   const line = JSON.parse(source) as Line;
   checkFields(line, ["key", "value", "headers", "topic", "partition", "offset", "timestamp"]);
-  if (line.value === undefined) throw new Error("it has no `value`");
-  if (!Array.isArray(line.headers ?? [])) throw new Error("`headers` has to be an array");
+  if (line.value === undefined) throw new Error("missing field `value`");
+  if (!Array.isArray(line.headers ?? [])) throw new Error("`headers` must be an array");
   for (const header of line.headers ?? []) checkFields(header, ["key", "value"]);
   return line;
 }

@@ -38,20 +38,20 @@ const COLUMNS: Column<Acl>[] = [
     cell: (acl) => <Badge tone={acl.permission === "allow" ? "good" : "bad"}>{acl.permission}</Badge>,
   },
   { title: "Operation", width: 145, value: (acl) => acl.operation },
-  { title: "Resource", width: 145, value: (acl) => acl.resource },
+  { title: "Resource type", width: 145, value: (acl) => acl.resource },
   {
-    title: "Name",
+    title: "Resource name",
     value: (acl) => acl.name,
     cell: (acl) => (
       <>
         <span>{acl.name}</span>
-        {acl.pattern === "prefixed" && <Badge>prefix</Badge>}
+        {acl.pattern === "prefixed" && <Badge>prefixed</Badge>}
       </>
     ),
   },
   { title: "Host", width: 130, value: (acl) => acl.host },
   buttons(95, (acl) => (
-    <Proposes danger label="Delete" title="Delete an ACL" change={{ kind: "delete_acls", acls: [acl] }} />
+    <Proposes danger label="Delete" title="Delete ACL" change={{ kind: "delete_acls", acls: [acl] }} />
   )),
 ];
 
@@ -95,20 +95,20 @@ function List({ acls, about }: { acls: Acl[]; about?: About }) {
         columns={COLUMNS}
         rowKey={keyOf}
         {...selection}
-        empty={nothing ?? (about ? `No ACL bears on this ${about.resource}.` : "There are no ACLs.")}
+        empty={nothing ?? (about ? `No ACLs apply to this ${about.resource}.` : "No ACLs.")}
       />
     </>
   );
 }
 
 const ROLES = [
-  ["consumer", "Consume a topic"],
-  ["producer", "Produce to a topic"],
-  ["custom", "Something else"],
+  ["consumer", "Consumer"],
+  ["producer", "Producer"],
+  ["custom", "Custom"],
 ] as const;
 const PATTERNS = [
-  ["literal", "Exactly"],
-  ["prefixed", "As a prefix"],
+  ["literal", "Literal"],
+  ["prefixed", "Prefixed"],
 ] as const;
 
 export function CreateAcls({ about, user, onClose }: Closes & { about?: About; user?: string }) {
@@ -158,26 +158,26 @@ export function CreateAcls({ about, user, onClose }: Closes & { about?: About; u
       <TextField
         label="Principal"
         required
-        hint="A user's name, or as User:alice; * is everybody"
+        hint="For example alice or User:alice; * matches all users"
         {...field("principal")}
       />
       <div className="row fields">
         <Select label="Permission" options={["allow", "deny"]} {...field("permission")} />
-        <Select label="To" options={ROLES} value={role} onChange={setRole} />
+        <Select label="Role" options={ROLES} value={role} onChange={setRole} />
       </div>
-      {role === "custom" && <Select label="Resource" options={Object.keys(OPERATIONS)} {...field("resource")} />}
+      {role === "custom" && <Select label="Resource type" options={Object.keys(OPERATIONS)} {...field("resource")} />}
       {resource !== "cluster" && (
         <div className="row fields">
-          <TextField label={role === "custom" ? "Name" : "Topic"} required hint="* is all" {...field("name")} />
+          <TextField label={role === "custom" ? "Name" : "Topic"} required hint="* matches all" {...field("name")} />
           {role !== "custom" && (
             <TextField
-              label={role === "consumer" ? "Group" : "Transactional id"}
-              hint="If it uses one"
+              label={role === "consumer" ? "Group" : "Transactional ID"}
+              hint="Optional"
               value={second}
               onChange={setSecond}
             />
           )}
-          <Select label="Matched" options={PATTERNS} {...field("pattern")} />
+          <Select label="Pattern type" options={PATTERNS} {...field("pattern")} />
         </div>
       )}
       {role === "custom" && (
@@ -193,7 +193,7 @@ export function CreateAcls({ about, user, onClose }: Closes & { about?: About; u
           ))}
         </fieldset>
       )}
-      <TextField label="From host" required hint="An address, a network, or * for any" {...field("host")} />
+      <TextField label="Host" required hint="IP address, CIDR range, or * for any host" {...field("host")} />
     </ChangeForm>
   );
 }

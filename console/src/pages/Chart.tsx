@@ -102,7 +102,7 @@ export function Chart({ times, chart, low }: { times: number[]; chart: Figures; 
       {drawn ? (
         <div ref={box} className="plot" role="img" aria-label={`${chart.title} over time`} />
       ) : (
-        <Empty>The first figures are being taken.</Empty>
+        <Empty>Collecting data…</Empty>
       )}
     </section>
   );
@@ -111,7 +111,7 @@ export function Chart({ times, chart, low }: { times: number[]; chart: Figures; 
 /** A topic's rate or a group's lag, since it was first looked at. */
 export function HistoryChart({ of, name }: { of: "topic" | "group"; name: string }) {
   const { data, error } = useView(`/api/${of}/history`, { name });
-  const [title, unit] = of === "topic" ? (["Records written", "per_second"] as const) : (["Lag", "count"] as const);
+  const [title, unit] = of === "topic" ? (["Records produced", "per_second"] as const) : (["Lag", "count"] as const);
   if (error && !data) return null;
   return (
     <Chart

@@ -24,7 +24,7 @@ export function ClusterPage() {
             <Tabs
               tabs={{
                 Brokers: <Brokers view={view} />,
-                Quorum: view.quorum ? <Voters quorum={view.quorum} /> : <Empty>The quorum is not known.</Empty>,
+                Quorum: view.quorum ? <Voters quorum={view.quorum} /> : <Empty>Quorum is unavailable.</Empty>,
                 Disks: (
                   <Table
                     fill
@@ -32,10 +32,10 @@ export function ClusterPage() {
                     rows={view.log_dirs}
                     columns={DISKS}
                     rowKey={(dir) => `${dir.broker} ${dir.path}`}
-                    empty="No disk is known."
+                    empty="No log directories reported."
                   />
                 ),
-                Moves: <Moves view={view} />,
+                Reassignments: <Moves view={view} />,
                 Configuration: <Settings owner={{ kind: "cluster", name: "" }} />,
                 "This node": <ThisNode />,
               }}
@@ -58,7 +58,7 @@ export function BrokerPage({ id }: { id: string }) {
 function Brokers({ view: { cluster, quorum, log_dirs } }: { view: View }) {
   const state = ({ id, fenced }: Broker) => (
     <>
-      <Badge tone={fenced ? "bad" : "good"}>{fenced ? "fenced" : "up"}</Badge>
+      <Badge tone={fenced ? "bad" : "good"}>{fenced ? "fenced" : "online"}</Badge>
       {quorum?.leader === id && <Badge>active controller</Badge>}
     </>
   );
@@ -76,8 +76,8 @@ function Brokers({ view: { cluster, quorum, log_dirs } }: { view: View }) {
     { title: "State", width: 210, value: (row) => +row.fenced, cell: state },
     { title: "Address", value: (row) => row.address },
     { title: "Rack", width: 120, value: (row) => row.rack },
-    numbers("Leads", (row) => row.leads),
-    numbers("Copies", (row) => row.copies),
+    numbers("Leaders", (row) => row.leads),
+    numbers("Replicas", (row) => row.copies),
     numbers("Size", size, bytes),
   ];
   return (
@@ -101,7 +101,7 @@ const VOTERS: Column<QuorumReplica>[] = [
   { title: "Endpoints", value: (row) => row.endpoints.join(", ") },
   numbers("Log end offset", (row) => row.log_end_offset, count, 140),
   numbers("Lag", (row) => row.lag),
-  numbers("Last fetched", (row) => row.last_fetch_ms, ago, 140),
+  numbers("Last fetch", (row) => row.last_fetch_ms, ago, 140),
   numbers("Last caught up", (row) => row.last_caught_up_ms, ago, 140),
 ];
 
@@ -135,13 +135,13 @@ function Fullness({ dir: { total_bytes: total, usable_bytes: free } }: { dir: Lo
 
 const DISKS: Column<LogDir>[] = [
   { title: "Broker", width: 85, value: (dir) => dir.broker },
-  { title: "Directory", value: (dir) => dir.path },
+  { title: "Log directory", value: (dir) => dir.path },
   {
     title: "State",
     value: (dir) => dir.trouble ?? "",
     cell: (dir) => (
       <Badge tone={dir.trouble ? "bad" : dir.cordoned ? "warn" : "good"}>
-        {dir.trouble ?? (dir.cordoned ? "cordoned" : "in use")}
+        {dir.trouble ?? (dir.cordoned ? "cordoned" : "online")}
       </Badge>
     ),
   },
@@ -153,7 +153,7 @@ const DISKS: Column<LogDir>[] = [
 
 function route({ adding_replicas: adding, removing_replicas: removing, log_dirs }: Move): string {
   const dirs = log_dirs.map(({ broker, from, to }) => `on broker ${broker} from ${from} to ${to}`);
-  return [adding.length && `to broker ${ids(adding)}`, removing.length && `off broker ${ids(removing)}`, ...dirs]
+  return [adding.length && `add broker ${ids(adding)}`, removing.length && `remove broker ${ids(removing)}`, ...dirs]
     .filter(Boolean)
     .join("; ");
 }
@@ -161,14 +161,14 @@ function route({ adding_replicas: adding, removing_replicas: removing, log_dirs 
 const MOVES: Column<Move>[] = [
   { title: "Topic", value: (move) => move.topic, cell: (move) => <TopicLink name={move.topic} /> },
   numbers("Partition", (move) => move.partition, count, 100),
-  { title: "Brokers", value: route },
+  { title: "Change", value: route },
   numbers("Size", (move) => move.bytes, bytes, 100),
-  { title: "Copied", width: 160, cell: (move) => <Meter part={move.bytes_copied} of={move.bytes} /> },
-  { title: "Held up by", value: (move) => move.held_up_by },
+  { title: "Progress", width: 160, cell: (move) => <Meter part={move.bytes_copied} of={move.bytes} /> },
+  { title: "Blocked by", value: (move) => move.held_up_by },
   buttons(95, (move) => (
     <Proposes
       label="Cancel"
-      title="Cancel a move"
+      title="Cancel reassignment"
       change={{ kind: "cancel_moves", topics: [`${move.topic}:${move.partition}`] }}
     />
   )),
@@ -181,26 +181,24 @@ const THROTTLES: Column<Throttle>[] = [
     value: (row) => row.broker,
     cell: (row) => <Link href={`/cluster/${row.broker}?q=${row.name}`}>Broker {row.broker}</Link>,
   },
-  { title: "Setting", value: (row) => row.name },
+  { title: "Configuration key", value: (row) => row.name },
   numbers("Limit", (row) => Number(row.value), byteRate),
-  { title: "From", value: (row) => row.from },
+  { title: "Source", value: (row) => row.from },
 ];
 
 function Moves({ view: { moves, throttles } }: { view: View }) {
   return (
     <>
       <Section
-        title="Partitions on the move"
-        actions={
-          moves.length > 0 && <Proposes label="Cancel all moves" change={{ kind: "cancel_moves", topics: [] }} />
-        }
+        title="Reassignments in progress"
+        actions={moves.length > 0 && <Proposes label="Cancel all" change={{ kind: "cancel_moves", topics: [] }} />}
       >
         <Table
-          label="Moves"
+          label="Reassignments"
           rows={moves}
           columns={MOVES}
           rowKey={(move) => `${move.topic}-${move.partition}`}
-          empty="Nothing moves. A move begins on the page of its topic."
+          empty="No reassignments in progress. Start one from a topic's page."
         />
       </Section>
       <Section title="Throttles">
@@ -209,7 +207,7 @@ function Moves({ view: { moves, throttles } }: { view: View }) {
           rows={throttles}
           columns={THROTTLES}
           rowKey={(row) => `${row.broker} ${row.name}`}
-          empty="No throttle is set."
+          empty="No throttles are set."
         />
       </Section>
     </>
@@ -236,7 +234,7 @@ function ThisNode() {
           </>
         ) : (
           <Empty>
-            This console runs outside the cluster. One that a node serves shows its journals and recovery here.
+            This console runs outside the cluster. Open a node's console to see its journal and recovery status.
           </Empty>
         )
       }

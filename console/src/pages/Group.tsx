@@ -114,10 +114,10 @@ function joined(keys: string[]): string[] {
 const OFFSETS: Column<GroupPartition>[] = [
   { title: "Topic", value: (row) => row.topic, cell: (row) => <TopicLink name={row.topic} /> },
   numbers("Partition", (row) => row.partition, count, 100),
-  numbers("Offset", (row) => row.offset),
-  numbers("End", (row) => row.end),
+  numbers("Current offset", (row) => row.offset, count, 140),
+  numbers("End offset", (row) => row.end),
   numbers("Lag", (row) => row.lag),
-  { title: "Read by", value: readersOf },
+  { title: "Member", value: readersOf },
 ];
 
 function Offsets({ group }: { group: Group }) {
@@ -154,7 +154,7 @@ function Offsets({ group }: { group: Group }) {
         columns={OFFSETS}
         rowKey={keyOf}
         {...selection}
-        empty={nothing ?? "It has no offsets and reads nothing."}
+        empty={nothing ?? "No committed offsets or assigned partitions."}
       />
     </>
   );
@@ -181,7 +181,7 @@ function Topics({ group }: { group: Group }) {
       rows={topicsOf(group)}
       columns={columns}
       rowKey={(topic) => topic}
-      empty="It reads nothing."
+      empty="This group consumes no topics."
     />
   );
 }
@@ -194,9 +194,9 @@ function Members({ group }: { group: Group }) {
       .map(([role, ids]) => `${role} ${ids.join(", ")}`)
       .join("; ");
   const columns: Column<Member>[] = [
-    { title: "Member", value: (row) => row.member },
-    { title: "Instance", width: 130, value: (row) => row.instance },
-    { title: "Client", width: 160, value: (row) => row.client },
+    { title: "Member ID", value: (row) => row.member },
+    { title: "Instance ID", width: 130, value: (row) => row.instance },
+    { title: "Client ID", width: 160, value: (row) => row.client },
     { title: "Host", width: 140, value: (row) => row.host },
     group.type === "streams"
       ? { title: "Tasks", value: tasks }
@@ -210,23 +210,23 @@ function Members({ group }: { group: Group }) {
       rows={group.members}
       columns={columns}
       rowKey={(row) => row.member}
-      empty="It has no members now."
+      empty="No active members."
     />
   );
 }
 
 const TOPOLOGY: Column<[string, Subtopology | undefined]>[] = [
   { title: "Subtopology", width: 130, value: ([id]) => id },
-  { title: "Reads", value: ([, part]) => part?.reads.join(", ") },
-  { title: "Changelogs", value: ([, part]) => part?.changelogs.join(", ") },
+  { title: "Source topics", value: ([, part]) => part?.reads.join(", ") },
+  { title: "Changelog topics", value: ([, part]) => part?.changelogs.join(", ") },
 ];
 
 const TARGETS = [
-  ["earliest", "The earliest offset"],
-  ["latest", "The latest offset"],
-  ["time", "A time"],
-  ["offset", "An offset"],
-  ["shift", "So many records on or back"],
+  ["earliest", "Earliest"],
+  ["latest", "Latest"],
+  ["time", "Timestamp"],
+  ["offset", "Specific offset"],
+  ["shift", "Shift by"],
 ] as const;
 
 function Reset({ group, only, onClose }: Closes & { group: Group; only?: string[] }) {
@@ -250,13 +250,13 @@ function Reset({ group, only, onClose }: Closes & { group: Group; only?: string[
     >
       {group.members.length > 0 && (
         <Notice tone="warn">
-          It has {plural(group.members.length, "member")}. Stop them first: only an empty group can be reset.
+          The group has {plural(group.members.length, "active member")}. Stop all consumers before resetting offsets.
         </Notice>
       )}
-      <Select label="To" options={TARGETS} value={kind} onChange={setKind} />
+      <Select label="Reset to" options={TARGETS} value={kind} onChange={setKind} />
       {kind === "time" && (
         <TextField
-          label="Time"
+          label="Timestamp"
           type="datetime-local"
           step={1}
           required
@@ -273,7 +273,7 @@ function Reset({ group, only, onClose }: Closes & { group: Group; only?: string[
           label="Records"
           type="number"
           required
-          hint="Negative goes back"
+          hint="A negative number rewinds"
           value={number}
           onChange={setNumber}
         />
@@ -281,8 +281,8 @@ function Reset({ group, only, onClose }: Closes & { group: Group; only?: string[
       <TextField
         label="Topics"
         list="topics-read"
-        placeholder="All that it reads"
-        hint="As orders or orders:0,1, with spaces between them"
+        placeholder="All topics of the group"
+        hint="Space-separated, for example: orders payments:0,1"
         value={topics}
         onChange={setTopics}
       />

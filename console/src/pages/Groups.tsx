@@ -22,7 +22,7 @@ const nameOf = (row: GroupRow) => row.group;
 
 const BARE: Column<GroupRow>[] = [
   { title: "Group", value: nameOf, cell: (row) => <GroupLink name={row.group} /> },
-  { title: "Kind", width: 110, value: (row) => row.type },
+  { title: "Type", width: 110, value: (row) => row.type },
   { title: "Protocol", width: 110, value: (row) => row.protocol_type },
   { title: "State", width: 190, value: (row) => row.state, cell: (row) => <State state={row.state} /> },
 ];
@@ -65,7 +65,7 @@ function Groups({ groups }: { groups: GroupRow[] }) {
       <div className="row">
         <Search label="Search groups" {...search} />
         <Select
-          label="Kind"
+          label="Type"
           options={[["", "all"], "classic", "consumer", "share", "streams"]}
           value={kind}
           onChange={setKind}
@@ -94,7 +94,7 @@ function Groups({ groups }: { groups: GroupRow[] }) {
         {...selection}
         onVisible={(rows) => onVisible(rows.map(nameOf))}
         onOpen={(row) => navigate(groupAddress(row.group))}
-        empty={nothing ?? "There are no such groups. One appears when a consumer joins it."}
+        empty={nothing ?? "No groups found. A group is created when its first consumer joins."}
       />
     </>
   );

@@ -15,9 +15,7 @@ export function OverviewPage() {
   return (
     <Page
       title="Overview"
-      badges={
-        health && <Badge tone={health.well ? "good" : "bad"}>{health.well ? "All is well" : "Needs attention"}</Badge>
-      }
+      badges={health && <Badge tone={health.well ? "good" : "bad"}>{health.well ? "Healthy" : "Unhealthy"}</Badge>}
     >
       <Loaded query={overview}>
         {({ cluster, topics, groups, health, left_out }) => (
@@ -30,8 +28,8 @@ export function OverviewPage() {
                 "Under-replicated": count(health?.under_replicated.length),
                 Groups: <Link href="/groups">{count(groups)}</Link>,
                 Version: node.data?.version,
-                "Up for": node.data ? duration(Date.now() - node.data.started_ms) : undefined,
-                Cluster: cluster.cluster,
+                Uptime: node.data ? duration(Date.now() - node.data.started_ms) : undefined,
+                "Cluster ID": cluster.cluster,
               }}
             />
             {health && <Troubles health={health} brokers={cluster.brokers.length} />}
@@ -43,7 +41,7 @@ export function OverviewPage() {
         {(report) =>
           report ? (
             <>
-              <p className="muted">The last hour of node {report.node}, which serves this console.</p>
+              <p className="muted">Metrics for the last hour from node {report.node}, which serves this console.</p>
               <div className="charts">
                 {report.charts.map((chart) => (
                   <Chart key={chart.title} times={report.times_ms} chart={chart} />
@@ -52,7 +50,7 @@ export function OverviewPage() {
             </>
           ) : (
             <p className="muted">
-              This console runs outside the cluster. One that a node serves has charts of its last hour here.
+              This console runs outside the cluster. Open a node's console to see its metrics for the last hour.
             </p>
           )
         }
@@ -93,7 +91,7 @@ function Troubles({ health, brokers }: { health: Health; brokers: number }) {
     <>
       {health.without_controller && (
         <Notice tone="bad">
-          No controller leads: see the <Link href="/cluster?tab=quorum">quorum</Link>.
+          No active controller. See the <Link href="/cluster?tab=quorum">quorum</Link>.
         </Notice>
       )}
       {fenced.length > 0 && (
@@ -108,27 +106,27 @@ function Troubles({ health, brokers }: { health: Health; brokers: number }) {
       )}
       {health.offline_log_dirs.map(({ broker, path, trouble }) => (
         <Notice key={broker + path} tone="bad">
-          {path} of broker {broker} is out of use: {trouble}
+          Log directory {path} on broker {broker} is offline: {trouble}
         </Notice>
       ))}
-      <Partitions names={health.without_leader} tone="bad" what="without a leader" />
-      <Partitions names={health.under_min_isr} tone="bad" what="with too few copies in sync for acks=all" />
-      <Partitions names={health.under_replicated} tone="warn" what="with copies out of sync" />
-      <Partitions names={health.offline_replicas} tone="warn" what="with copies offline" />
+      <Partitions names={health.without_leader} tone="bad" what="offline (no leader)" />
+      <Partitions names={health.under_min_isr} tone="bad" what="under min ISR (acks=all writes fail)" />
+      <Partitions names={health.under_replicated} tone="warn" what="under-replicated" />
+      <Partitions names={health.offline_replicas} tone="warn" what="with offline replicas" />
       {health.moving > 0 && (
         <Notice>
-          <Link href="/cluster?tab=moves">{plural(health.moving, "partition")}</Link> on the move.
+          <Link href="/cluster?tab=reassignments">{plural(health.moving, "partition")}</Link> being reassigned.
         </Notice>
       )}
       {health.not_preferred > 0 && (
         <Notice>
-          {plural(health.not_preferred, "partition")} led by another than the preferred leader:{" "}
+          {plural(health.not_preferred, "partition")} not led by the preferred leader:{" "}
           <Link href="/cluster">elect leaders</Link>.
         </Notice>
       )}
       {single.length > 0 && (
         <Notice>
-          {plural(single.length, "topic")} with a single copy: {single.slice(0, NAMED).join(", ")}
+          {plural(single.length, "topic")} with replication factor 1: {single.slice(0, NAMED).join(", ")}
           {single.length > NAMED && " …"}
         </Notice>
       )}

@@ -30,7 +30,7 @@ export function Routes() {
       <Route path="/cluster" component={ClusterPage} />
       <Route path="/cluster/:id">{() => <BrokerPage id={nameInAddress()} />}</Route>
       <Route>
-        <Page title="No such page">
+        <Page title="Page not found">
           <Empty>
             Go to the <Link href="/">overview</Link>.
           </Empty>

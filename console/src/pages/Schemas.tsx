@@ -53,13 +53,13 @@ const COLUMNS: Column<string>[] = [
     numeric: true,
     cell: (name) => <Latest subject={name} show={(latest) => latest.version} />,
   },
-  { title: "Id", width: 100, numeric: true, cell: (name) => <Latest subject={name} show={(latest) => latest.id} /> },
+  { title: "ID", width: 100, numeric: true, cell: (name) => <Latest subject={name} show={(latest) => latest.id} /> },
 ];
 
 const DELETED: Column<string>[] = [
   { title: "Subject", value: itself },
-  buttons(160, (subject) => (
-    <Proposes danger label="Delete for good" change={{ kind: "delete_subject", subject, permanent: true }} />
+  buttons(180, (subject) => (
+    <Proposes danger label="Delete permanently" change={{ kind: "delete_subject", subject, permanent: true }} />
   )),
 ];
 
@@ -79,7 +79,7 @@ export function SchemasPage() {
     <Page title="Schemas" actions={actions}>
       <div className="row">
         <Search label="Search subjects" {...search} />
-        <Checkbox label="Deleted ones" value={!!deleted} onChange={(shown) => setDeleted(shown ? "1" : "")} />
+        <Checkbox label="Deleted subjects" value={!!deleted} onChange={(shown) => setDeleted(shown ? "1" : "")} />
         <div className="end">
           {subjects.data && <Counted found={found.length} of={subjects.data.length} kind="subject" />}
         </div>
@@ -93,7 +93,7 @@ export function SchemasPage() {
             columns={deleted ? DELETED : COLUMNS}
             rowKey={itself}
             onOpen={deleted ? undefined : (name) => navigate(subjectAddress(name))}
-            empty={nothing ?? "There are no such subjects."}
+            empty={nothing ?? "No subjects found."}
           />
         )}
       </Loaded>
@@ -122,7 +122,7 @@ export function TopicSchemas({ topic }: { topic: string }) {
                 )
               }
             >
-              {known ? <LatestSchema subject={subject} /> : <Empty>There is no subject {subject}.</Empty>}
+              {known ? <LatestSchema subject={subject} /> : <Empty>Subject {subject} does not exist.</Empty>}
             </Section>
           );
         })

@@ -61,14 +61,7 @@ function UserList({ credentials }: { credentials: Credential[] }) {
           <Opens main label="Create user" form={(close) => <SetUser onClose={close} />} />
         </div>
       </div>
-      <Table
-        fill
-        label="Users"
-        rows={found}
-        columns={columns}
-        rowKey={itself}
-        empty={nothing ?? "No user has a password in this cluster."}
-      />
+      <Table fill label="Users" rows={found} columns={columns} rowKey={itself} empty={nothing ?? "No SCRAM users."} />
       {form}
     </>
   );
@@ -79,7 +72,7 @@ function SetUser({ known, onClose }: Closes & { known?: string }) {
   const [password, setPassword] = useState("");
   return (
     <ChangeForm
-      title={known ? `Set the password of ${known}` : "Create user"}
+      title={known ? `Set password for ${known}` : "Create user"}
       change={{ kind: "set_user", user, password }}
       onClose={onClose}
     >
@@ -97,16 +90,16 @@ function SetUser({ known, onClose }: Closes & { known?: string }) {
 }
 
 const LIMITS = [
-  { name: "producer_byte_rate", title: "Produce", unit: "bytes a second", show: byteRate },
-  { name: "consumer_byte_rate", title: "Consume", unit: "bytes a second", show: byteRate },
-  { name: "request_percentage", title: "Request time", unit: "percent of a thread", show: BY_UNIT.percent },
-  { name: "controller_mutation_rate", title: "Mutations", unit: "partitions a second", show: rate },
-  { name: "connection_creation_rate", title: "Connections", unit: "new ones a second", show: rate },
+  { name: "producer_byte_rate", title: "Produce rate", unit: "bytes/s", show: byteRate },
+  { name: "consumer_byte_rate", title: "Consume rate", unit: "bytes/s", show: byteRate },
+  { name: "request_percentage", title: "Request time", unit: "% of one thread", show: BY_UNIT.percent },
+  { name: "controller_mutation_rate", title: "Mutation rate", unit: "partitions/s", show: rate },
+  { name: "connection_creation_rate", title: "Connections", unit: "new connections/s", show: rate },
 ];
 
 const whose = ({ entity }: Quota) =>
   Object.entries(entity)
-    .map(([kind, name]) => (name == null ? `each ${kind}` : `${kind} ${name}`))
+    .map(([kind, name]) => (name == null ? `default ${kind}` : `${kind} ${name}`))
     .join(", ");
 
 function Quotas() {
@@ -114,7 +107,7 @@ function Quotas() {
   const [edited, setEdited] = useState<Quota>();
   const { found, search, nothing } = useSearched(quotas.data ?? [], whose);
   const columns: Column<Quota>[] = [
-    { title: "For", value: whose },
+    { title: "Entity", value: whose },
     ...LIMITS.map(({ name, title, show }) => numbers<Quota>(title, (quota) => quota.values[name], show)),
     buttons(140, (quota) => (
       <>
@@ -122,7 +115,7 @@ function Quotas() {
         <Proposes
           danger
           label="Delete"
-          title="Delete a quota"
+          title="Delete quota"
           change={{
             kind: "alter_quota",
             entity: quota.entity,
@@ -148,7 +141,7 @@ function Quotas() {
             rows={found}
             columns={columns}
             rowKey={(quota) => JSON.stringify(quota.entity)}
-            empty={nothing ?? "No client is limited."}
+            empty={nothing ?? "No quotas."}
           />
         )}
       </Loaded>
@@ -158,12 +151,12 @@ function Quotas() {
 }
 
 const ENTITIES = [
-  ["user", "A user"],
-  ["client-id", "A client id"],
-  ["user client-id", "A client id of a user"],
-  ["ip", "An address"],
+  ["user", "User"],
+  ["client-id", "Client ID"],
+  ["user client-id", "User and client ID"],
+  ["ip", "IP address"],
 ] as const;
-const LABELS: Record<string, string> = { user: "User", "client-id": "Client id", ip: "Address" };
+const LABELS: Record<string, string> = { user: "User", "client-id": "Client ID", ip: "IP address" };
 
 function SetQuota({ known, onClose }: Closes & { known?: Quota }) {
   const [kinds, setKinds] = useState<string>("user");
@@ -180,22 +173,22 @@ function SetQuota({ known, onClose }: Closes & { known?: Quota }) {
     .map(({ name }) => [name, text(name) ? Number(text(name)) : null]);
   return (
     <ChangeForm
-      title={known ? `Quota of ${whose(known)}` : "Create quota"}
+      title={known ? `Quota for ${whose(known)}` : "Create quota"}
       change={values.length ? { kind: "alter_quota", entity, values: Object.fromEntries(values) } : null}
       onClose={onClose}
     >
       {!known && (
         <div className="row fields">
-          <Select label="For" options={ENTITIES} value={kinds} onChange={setKinds} />
+          <Select label="Entity type" options={ENTITIES} value={kinds} onChange={setKinds} />
           {kinds.split(" ").map((kind) => (
-            <TextField key={kind} label={LABELS[kind] ?? kind} hint="Empty: each without its own" {...field(kind)} />
+            <TextField key={kind} label={LABELS[kind] ?? kind} hint="Leave empty for the default" {...field(kind)} />
           ))}
         </div>
       )}
       {limits.map(({ name, title, unit }) => (
         <TextField
           key={name}
-          label={`${title}, in ${unit}`}
+          label={`${title} (${unit})`}
           type="number"
           min={0}
           step="any"

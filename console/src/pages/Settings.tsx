@@ -37,7 +37,7 @@ function exact(name: string, typed: string): string {
 }
 
 function Value({ of: { name, value, secret } }: { of: Setting }) {
-  if (secret) return <Badge>secret</Badge>;
+  if (secret) return <Badge>sensitive</Badge>;
   const short = readable(name, value);
   return (
     <>
@@ -69,10 +69,10 @@ function List({ owner, settings }: { owner: Owner; settings: Setting[] }) {
     .sort((a, b) => +b.own - +a.own || +a.is_default - +b.is_default);
   const { found, search, nothing } = useSearched(rows, (row) => `${row.name} ${row.value ?? ""}`);
   const columns: Column<Setting>[] = [
-    { title: "Setting", value: (row) => row.name },
+    { title: "Key", value: (row) => row.name },
     { title: "Value", value: (row) => row.value, cell: (row) => <Value of={row} /> },
     {
-      title: "From",
+      title: "Source",
       value: (row) => row.from,
       cell: (row) =>
         row.is_default ? (
@@ -90,8 +90,8 @@ function List({ owner, settings }: { owner: Owner; settings: Setting[] }) {
             change={{ kind: "alter_settings", owner, settings: { [row.name]: null } }}
           />
         )}
-        <button aria-label={`${row.read_only ? "About" : "Edit"} ${row.name}`} onClick={() => setOpened(row)}>
-          {row.read_only ? "About" : "Edit"}
+        <button aria-label={`${row.read_only ? "View" : "Edit"} ${row.name}`} onClick={() => setOpened(row)}>
+          {row.read_only ? "View" : "Edit"}
         </button>
       </>
     )),
@@ -99,20 +99,20 @@ function List({ owner, settings }: { owner: Owner; settings: Setting[] }) {
   return (
     <>
       <div className="row">
-        <Search label="Search settings" {...search} />
+        <Search label="Search configuration" {...search} />
         <Checkbox label="Hide defaults" value={!!changed} onChange={(only) => setChanged(only ? "1" : "")} />
         <div className="end">
-          <Counted found={found.length} of={settings.length} kind="setting" />
+          <Counted found={found.length} of={settings.length} kind="key" />
         </div>
       </div>
       <Table
         fill
-        label="Settings"
+        label="Configuration"
         rows={found}
         columns={columns}
         rowKey={(row) => row.name}
         onOpen={setOpened}
-        empty={nothing ?? "Nothing is set."}
+        empty={nothing ?? "No overrides."}
       />
       {opened && <Edit owner={owner} setting={opened} onClose={() => setOpened(undefined)} />}
     </>
@@ -124,8 +124,8 @@ function Edit({ owner, setting, onClose }: Closes & { owner: Owner; setting: Set
   const [value, setValue] = useState(setting.value ?? "");
   const units = unitsOf(name);
   const hint = read_only
-    ? "It is set in the node's file, and read when the node starts"
-    : [readable(name, value), takes, units && `or with a unit, as ${units === TIMES ? "12 h" : "5 GiB"}`]
+    ? "Read-only: set it in the node's properties file and restart the node"
+    : [readable(name, value), takes, units && `or with a unit, such as ${units === TIMES ? "12 h" : "5 GiB"}`]
         .filter(Boolean)
         .join(" · ");
   return (
@@ -146,7 +146,7 @@ function Edit({ owner, setting, onClose }: Closes & { owner: Owner; setting: Set
       />
       {!!layers?.length && (
         <>
-          <h3>Where it has a value; the first holds</h3>
+          <h3>Sources, in order of precedence</h3>
           <ol className="steps">
             {layers.map((layer, n) => (
               <li key={n}>

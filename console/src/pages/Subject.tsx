@@ -48,8 +48,8 @@ function Versions({ subject, versions }: { subject: string; versions: string[] }
     <>
       <div className="row">
         <Select label="Version" options={versions} value={chosen} onChange={choose} />
-        <Select label="Compare with" options={[["", "nothing"], ...versions]} value={other} onChange={setOther} />
-        {previous && !other && <button onClick={() => setOther(previous)}>What changed</button>}
+        <Select label="Compare with" options={[["", "none"], ...versions]} value={other} onChange={setOther} />
+        {previous && !other && <button onClick={() => setOther(previous)}>Show diff</button>}
         {versions.length > 1 && (
           <div className="end">
             <Proposes
@@ -67,7 +67,7 @@ function Versions({ subject, versions }: { subject: string; versions: string[] }
             <Facts
               facts={{
                 Type: version.schemaType ?? "AVRO",
-                Id: version.id,
+                ID: version.id,
                 Versions: versions.length,
                 References: version.references?.length ? (
                   <span className="row">
@@ -97,7 +97,7 @@ function Difference({ before, after }: { before: Version; after: Version }) {
   return (
     <>
       <h2>
-        From version {before.version} to version {after.version}
+        Changes from version {before.version} to version {after.version}
       </h2>
       <pre className="card difference">
         {lines.map(([sign, text], n) => {

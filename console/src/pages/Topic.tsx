@@ -42,7 +42,7 @@ export function TopicPage({ name }: { name: string }) {
                     rows={view.producers}
                     columns={PRODUCERS}
                     rowKey={(row) => `${row.partition} ${row.producer_id}`}
-                    empty="No idempotent producer is remembered."
+                    empty="No active idempotent or transactional producers."
                   />
                 ),
                 Configuration: <Settings owner={{ kind: "topic", name }} />,
@@ -68,11 +68,11 @@ function Actions({ view: { topic, operations } }: { view: View }) {
       {may("alter") && (
         <Opens label="Add partitions" form={(close) => <AddPartitions topic={topic} onClose={close} />} />
       )}
-      <Opens label="Move" form={(close) => <MoveTopic topic={topic} onClose={close} />} />
+      <Opens label="Reassign" form={(close) => <MoveTopic topic={topic} onClose={close} />} />
       <Proposes label="Elect leaders" change={{ kind: "elect_leaders", topics: [name] }} />
       {may("delete") && (
         <>
-          <Proposes danger label="Empty" title={`Empty ${name}`} change={{ kind: "empty_topic", topic: name }} />
+          <Proposes danger label="Purge" title={`Purge ${name}`} change={{ kind: "empty_topic", topic: name }} />
           <Proposes
             danger
             label="Delete"
@@ -110,11 +110,11 @@ function Summary({ view }: { view: View }) {
       facts={{
         Partitions: count(partitions.length),
         "Replication factor": count(partitions[0]?.replicas.length),
-        "In sync": inSync < copies ? <Badge tone="warn">{share}</Badge> : share,
+        "In-sync replicas": inSync < copies ? <Badge tone="warn">{share}</Badge> : share,
         Records: count(total(view.topic, "records")),
         Size: bytes(total(view.topic, "bytes")),
-        Written: rate(view.rate),
-        Cleanup: setting("cleanup.policy"),
+        "Produce rate": rate(view.rate),
+        "Cleanup policy": setting("cleanup.policy"),
         Retention: settings["cleanup.policy"] === "compact" ? undefined : setting("retention.ms"),
       }}
     />
@@ -126,10 +126,10 @@ function Copies({ of, replicas }: { of: Partition; replicas: ReadonlyMap<string,
     const lag = replicas.get(`${of.partition} ${id}`)?.lag;
     const [offline, inSync] = [of.offline_replicas?.includes(id), of.isr.includes(id)];
     const notes = [
-      offline ? "offline" : of.adding_replicas.includes(id) ? "joining" : !inSync && "out of sync",
-      of.removing_replicas.includes(id) && "leaving",
-      of.eligible_leader_replicas?.includes(id) && "may lead",
-      !!lag && `${count(lag)} behind`,
+      offline ? "offline" : of.adding_replicas.includes(id) ? "adding" : !inSync && "out of sync",
+      of.removing_replicas.includes(id) && "removing",
+      of.eligible_leader_replicas?.includes(id) && "eligible leader",
+      !!lag && `lag ${count(lag)}`,
     ];
     return (
       <Badge key={id} tone={offline ? "bad" : inSync ? "good" : "warn"}>
@@ -165,17 +165,17 @@ function Partitions({ view }: { view: View }) {
       value: (row) => row.isr.length - row.replicas.length,
       cell: (row) => <Copies of={row} replicas={replicas} />,
     },
-    numbers("Start", (row) => row.start),
-    numbers("End", (row) => row.end),
+    numbers("Start offset", (row) => row.start),
+    numbers("End offset", (row) => row.end),
     numbers("Records", (row) => row.records),
     numbers("Size", (row) => row.bytes, bytes, 95),
-    buttons(145, (row) => (
+    buttons(170, (row) => (
       <>
-        <button onClick={() => setMoved(row)}>Move</button>
+        <button onClick={() => setMoved(row)}>Reassign</button>
         <Proposes
           danger
-          label="Empty"
-          title={`Empty ${topic}-${row.partition}`}
+          label="Purge"
+          title={`Purge ${topic}-${row.partition}`}
           change={{ kind: "empty_topic", topic, partitions: [row.partition] }}
         />
       </>
@@ -192,17 +192,17 @@ function Partitions({ view }: { view: View }) {
 }
 
 const PRODUCERS: Column<Producer>[] = [
-  { title: "Producer id", value: (row) => row.producer_id },
+  { title: "Producer ID", value: (row) => row.producer_id },
   { title: "Host", value: (row) => row.host },
   numbers("Epoch", (row) => row.producer_epoch),
   numbers("Partition", (row) => row.partition),
-  numbers("Last wrote", (row) => row.last_timestamp, ago, 140),
-  numbers("Transaction open from", (row) => row.start_offset, count, 190),
+  numbers("Last write", (row) => row.last_timestamp, ago, 140),
+  numbers("Transaction start offset", (row) => row.start_offset, count, 200),
 ];
 
 const READERS: Column<GroupRow>[] = [
   { title: "Group", value: (row) => row.group, cell: (row) => <GroupLink name={row.group} /> },
-  { title: "Kind", width: 120, value: (row) => row.type },
+  { title: "Type", width: 120, value: (row) => row.type },
   {
     title: "State",
     width: 190,
@@ -225,7 +225,7 @@ function Readers({ name }: { name: string }) {
             rows={groups}
             columns={READERS}
             rowKey={(row) => row.group}
-            empty="No group reads this topic."
+            empty="No groups consume this topic."
           />
         </>
       )}

@@ -27,7 +27,7 @@ const OF_USE = ["Last record", "Groups", "Lag"];
 
 function Groups({ of }: { of?: TopicUse }) {
   if (!of?.groups.length) return NONE;
-  const lags = of.groups.slice(0, 20).map((row) => `${row.group}: ${count(row.lag)} behind`);
+  const lags = of.groups.slice(0, 20).map((row) => `${row.group}: lag ${count(row.lag)}`);
   return (
     <Link href={`${topicAddress(of.topic)}?tab=consumers`} title={lags.join("\n")}>
       {plural(of.groups.length, "group")}
@@ -47,17 +47,17 @@ function columns(figures: ReadonlyMap<string, TopicRow>, uses: ReadonlyMap<strin
       <>
         <TopicLink name={topic} />
         {row?.internal && <Badge>internal</Badge>}
-        {!!row?.under_replicated && <Badge tone="warn">{count(row.under_replicated)} out of sync</Badge>}
+        {!!row?.under_replicated && <Badge tone="warn">{count(row.under_replicated)} under-replicated</Badge>}
       </>
     );
   };
   return [
     { title: "Topic", value: itself, cell: name },
     numbers("Partitions", (topic) => figures.get(topic)?.partitions, count, 100),
-    numbers("Copies", (topic) => figures.get(topic)?.replication_factor, count, 86),
+    numbers("Replicas", (topic) => figures.get(topic)?.replication_factor, count, 92),
     numbers("Records", (topic) => figures.get(topic)?.records, count, 120),
     numbers("Size", (topic) => figures.get(topic)?.bytes, bytes, 95),
-    numbers("Written", (topic) => figures.get(topic)?.rate, rate, 85),
+    numbers("Rate", (topic) => figures.get(topic)?.rate, rate, 79),
     numbers("Last record", (topic) => uses.get(topic)?.latest_ms, ago, 115),
     {
       ...numbers<string>("Groups", (topic) => uses.get(topic)?.groups.length, count, 95),
@@ -103,7 +103,7 @@ function Topics({ names }: { names: TopicNames }) {
               <Proposes label="Elect leaders" change={{ kind: "elect_leaders", topics: chosen }} />
               <Proposes
                 danger
-                label={`Empty ${plural(chosen.length, "topic")}`}
+                label={`Purge ${plural(chosen.length, "topic")}`}
                 change={chosen.map((topic) => ({ kind: "empty_topic", topic }))}
                 onDone={clear}
               />
@@ -129,7 +129,7 @@ function Topics({ names }: { names: TopicNames }) {
         {...selection}
         onVisible={(names) => (onVisible(names), uses.onVisible(names))}
         onOpen={(topic) => navigate(topicAddress(topic))}
-        empty={nothing ?? "There are no topics that you may see. Create the first."}
+        empty={nothing ?? "No topics, or none that you are authorized to describe."}
       />
     </>
   );

@@ -10,9 +10,9 @@ import { Missing, State, useSearched } from "./lists";
 const HANGING: Column<Producer>[] = [
   { title: "Topic", value: (row) => row.topic, cell: (row) => <TopicLink name={row.topic} /> },
   numbers("Partition", (row) => row.partition),
-  numbers("From offset", (row) => row.start_offset),
-  numbers("Producer id", (row) => row.producer_id, String),
-  numbers("Last wrote", (row) => row.last_timestamp, ago),
+  numbers("Start offset", (row) => row.start_offset),
+  numbers("Producer ID", (row) => row.producer_id, String),
+  numbers("Last write", (row) => row.last_timestamp, ago),
   buttons(
     90,
     ({ topic, partition, start_offset }) =>
@@ -20,7 +20,7 @@ const HANGING: Column<Producer>[] = [
         <Proposes
           danger
           label="Abort"
-          title="Abort a hanging transaction"
+          title="Abort hanging transaction"
           change={{ kind: "abort_hanging", topic, partition, start_offset }}
         />
       ),
@@ -28,12 +28,12 @@ const HANGING: Column<Producer>[] = [
 ];
 
 const KNOWN: Column<Transaction>[] = [
-  { title: "Transactional id", value: (row) => row.id },
+  { title: "Transactional ID", value: (row) => row.id },
   { title: "State", width: 160, value: (row) => row.state, cell: (row) => <State state={row.state} /> },
   { title: "Partitions", value: (row) => row.partitions.join(", ") },
-  numbers("Begun", (row) => row.started_ms, ago),
+  numbers("Started", (row) => row.started_ms, ago),
   numbers("Timeout", (row) => row.timeout_ms, duration, 95),
-  numbers("Producer id", (row) => row.producer_id, String),
+  numbers("Producer ID", (row) => row.producer_id, String),
   numbers("Coordinator", (row) => row.coordinator, count),
   buttons(
     90,
@@ -55,7 +55,7 @@ export function TransactionsPage() {
   return (
     <Page
       title="Transactions"
-      badges={whole && !page.data.hanging.length && <Badge tone="good">None hangs</Badge>}
+      badges={whole && !page.data.hanging.length && <Badge tone="good">No hanging transactions</Badge>}
       actions={<button onClick={() => page.refetch()}>Refresh</button>}
     >
       <Loaded query={page}>{(view) => <Lists {...view} />}</Loaded>
@@ -72,9 +72,9 @@ function Lists({ hanging, transactions, left_out }: Transactions) {
     <>
       <Missing parts={left_out} />
       {hanging.length > 0 && (
-        <Section title="Hanging">
+        <Section title="Hanging transactions">
           <Notice tone="bad">
-            No coordinator will end these. Until they are aborted, readers of what is committed get no further.
+            No coordinator will complete these transactions. They block read_committed consumers until aborted.
           </Notice>
           <Table
             label="Hanging transactions"
@@ -84,14 +84,14 @@ function Lists({ hanging, transactions, left_out }: Transactions) {
           />
         </Section>
       )}
-      <Search label="Search transactional ids" {...search} />
+      <Search label="Search transactional IDs" {...search} />
       <Table
         fill
         label="Transactions"
         rows={found}
         columns={KNOWN}
         rowKey={(row) => row.id}
-        empty={nothing ?? "No producer has used transactions."}
+        empty={nothing ?? "No transactions."}
       />
     </>
   );

@@ -14,7 +14,7 @@ export function useSearched<T>(rows: readonly T[], text: (row: T) => string) {
     const wanted = deferred.toLowerCase().split(" ").filter(Boolean);
     return wanted.length ? rows.filter((row) => wanted.every((word) => text(row).toLowerCase().includes(word))) : rows;
   }, [rows, text, deferred]);
-  return { found, search: { value, onChange }, nothing: value ? `Nothing matches “${value}”.` : undefined };
+  return { found, search: { value, onChange }, nothing: value ? `No results for “${value}”.` : undefined };
 }
 
 export const itself = (name: string) => name;
@@ -78,12 +78,12 @@ export function useFigures<T>({ kind, names, bare = [], only, every = OFTEN, fet
     });
   const error = seen.error ?? rest.error;
   const notice = error ? (
-    <Notice tone="warn">Figures are missing: {error.message}</Notice>
+    <Notice tone="warn">Cannot load statistics: {error.message}</Notice>
   ) : (
     needsAll &&
     names.length > MOST_SORTED && (
       <Notice tone="warn">
-        To sort by figures, search for {count(MOST_SORTED)} {kind} or fewer.
+        To sort by this column, narrow the search to {count(MOST_SORTED)} {kind} or fewer.
       </Notice>
     )
   );
@@ -99,10 +99,17 @@ export function useSelection(names: readonly string[]) {
   return { chosen, clear: () => onSelect(new Set()), selection: { selected, onSelect } };
 }
 
+const PARTS: Record<string, string> = {
+  log_dirs: "log directories",
+  moves: "reassignments",
+  settings: "configuration",
+  hanging: "hanging transactions",
+};
+
 export function Missing({ parts }: { parts: LeftOut[] }) {
   return parts.map(({ part, reason }) => (
     <Notice key={part + reason} tone="warn">
-      Shown without {words(part)}: {reason}
+      Cannot load {PARTS[part] ?? words(part)}: {reason}
     </Notice>
   ));
 }

@@ -55,7 +55,7 @@ export function Register({ from, suggested, onClose }: Closes & { from?: Version
         <TextField
           label="Subject"
           required
-          hint="The values of the topic orders have the subject orders-value"
+          hint="For example, orders-value for the values of topic orders"
           value={subject}
           onChange={setSubject}
         />
@@ -66,7 +66,7 @@ export function Register({ from, suggested, onClose }: Closes & { from?: Version
         <TextArea
           label="References"
           rows={1}
-          hint="A name, a subject and a version on each line"
+          hint="One per line: name subject version"
           value={imports}
           onChange={edit(setImports)}
         />
@@ -82,9 +82,9 @@ export function Register({ from, suggested, onClose }: Closes & { from?: Version
       <div role="status" ref={(element) => void (check.data && element?.scrollIntoView({ block: "nearest" }))}>
         {check.data &&
           (check.data.is_compatible ? (
-            <Notice tone="good">It is compatible.</Notice>
+            <Notice tone="good">Schema is compatible.</Notice>
           ) : (
-            <Notice tone="warn">{["It is not compatible:", ...reasons(check.data.messages ?? [])].join("\n")}</Notice>
+            <Notice tone="warn">{["Schema is incompatible:", ...reasons(check.data.messages ?? [])].join("\n")}</Notice>
           ))}
       </div>
     </ChangeForm>

@@ -22,7 +22,7 @@ const RETENTIONS = [
   ["86400000", "1 day"],
   ["604800000", "7 days"],
   ["2592000000", "30 days"],
-  ["-1", "For ever"],
+  ["-1", "Unlimited"],
 ] as const;
 
 const optional = (text: string) => (text ? Number(text) : undefined);
@@ -75,9 +75,9 @@ export function CreateTopic({ onClose }: Closes) {
         <Select label="Retention" options={RETENTIONS} value={retention} onChange={setRetention} />
       </div>
       <TextArea
-        label="More settings"
+        label="Additional configuration"
         rows={3}
-        hint="A name=value on each line"
+        hint="One key=value per line"
         placeholder="min.insync.replicas=2"
         value={more}
         onChange={setMore}
@@ -98,7 +98,7 @@ export function CloneTopic({ topic: { topic: from }, onClose }: Of) {
       onClose={onClose}
       onDone={() => navigate(topicAddress(topic))}
     >
-      <p>The new topic gets its partitions, copies and settings, and none of its records.</p>
+      <p>The new topic gets the same partition count, replication factor and configuration, but no records.</p>
       <TextField label="Name" {...NAME} value={topic} onChange={setTopic} />
     </ChangeForm>
   );
@@ -113,11 +113,11 @@ export function AddPartitions({ topic: { topic, partitions }, onClose }: Of) {
       onClose={onClose}
     >
       <TextField
-        label="Partitions in all"
+        label="Total partitions"
         type="number"
         required
         min={partitions.length + 1}
-        hint={`It has ${partitions.length} now`}
+        hint={`Currently ${partitions.length}`}
         value={wanted}
         onChange={setWanted}
       />
@@ -127,9 +127,9 @@ export function AddPartitions({ topic: { topic, partitions }, onClose }: Of) {
 
 function useThrottle() {
   const [text, setText] = useState("");
-  const hint = "Without it the brokers throttle by themselves";
+  const hint = "Leave empty for automatic throttling";
   const field = (
-    <TextField label="Throttle for each broker, in MiB/s" {...POSITIVE} hint={hint} value={text} onChange={setText} />
+    <TextField label="Throttle per broker (MiB/s)" {...POSITIVE} hint={hint} value={text} onChange={setText} />
   );
   return { field, throttle: text ? Number(text) * 2 ** 20 : undefined };
 }
@@ -150,13 +150,13 @@ export function MoveTopic({ topic: { topic, partitions }, onClose }: Of) {
   });
   return (
     <ChangeForm
-      title={`Move ${topic}`}
+      title={`Reassign ${topic}`}
       change={moves.length ? { kind: "move_replicas", moves, throttle } : null}
       onClose={onClose}
     >
       <Failure error={overview.error} />
       <fieldset className="row">
-        <legend>Spread it over</legend>
+        <legend>Target brokers</legend>
         {brokers.map((broker) => (
           <Checkbox
             key={broker.id}
@@ -170,8 +170,8 @@ export function MoveTopic({ topic: { topic, partitions }, onClose }: Of) {
       {field}
       <p className="muted" role="status">
         {possible
-          ? `${moves.length} of ${partitions.length} partitions would move.`
-          : "Choose at least as many brokers as copies."}
+          ? `${moves.length} of ${partitions.length} partitions will be reassigned.`
+          : "Select at least as many brokers as the replication factor."}
       </p>
     </ChangeForm>
   );
@@ -183,7 +183,7 @@ export function MovePartition({ topic, of, onClose }: Closes & { topic: string; 
   const moves = [{ topic, partition: of.partition, replicas: text.match(/\d+/g)?.map(Number) ?? [] }];
   return (
     <ChangeForm
-      title={`Move ${topic}-${of.partition}`}
+      title={`Reassign ${topic}-${of.partition}`}
       change={{ kind: "move_replicas", moves, throttle }}
       onClose={onClose}
     >
@@ -191,7 +191,7 @@ export function MovePartition({ topic, of, onClose }: Closes & { topic: string; 
         label="Brokers"
         required
         pattern="[0-9, ]+"
-        hint="Their ids; the first is the preferred leader"
+        hint="Broker IDs; the first is the preferred leader"
         value={text}
         onChange={setText}
       />

@@ -32,13 +32,13 @@ const first = (from: string) => `select partition, offset, timestamp, key, value
 export const sqlAddress = (topic: string) => `/sql${query({ q: first(table(topic)) })}`;
 
 const EXAMPLES: Record<string, (from: string) => string> = {
-  "Some records": first,
+  "Sample records": first,
   Columns: (from) => `describe ${from}`,
-  "Records a minute": (from) =>
+  "Records per minute": (from) =>
     `select date_trunc('minute', timestamp) as minute, count(*) as records\nfrom ${from}\n` +
     `where timestamp > now() - interval '1 hour'\ngroup by 1 order by 1`,
-  "Frequent keys": (from) => `select key, count(*) as records\nfrom ${from}\ngroup by 1 order by 2 desc\nlimit 20`,
-  "Find a text": (from) => `select partition, offset, value\nfrom ${from}\nwhere value_text like '%error%'\nlimit 100`,
+  "Top keys": (from) => `select key, count(*) as records\nfrom ${from}\ngroup by 1 order by 2 desc\nlimit 20`,
+  "Find text": (from) => `select partition, offset, value\nfrom ${from}\nwhere value_text like '%error%'\nlimit 100`,
 };
 
 /** A link chooses the query, and control characters in it would steer the terminal that it is pasted into. */
@@ -75,10 +75,10 @@ function Workbench({ offer }: { offer: Offer }) {
   const from = /\bfrom\s+("[^"]+"|\w+)|^describe\s+(\S+)/i.exec(sql);
   return (
     <>
-      {!offer.installed && <Notice tone="warn">The engine is not installed on this node: {offer.advice}.</Notice>}
+      {!offer.installed && <Notice tone="warn">SQL is not available on this node: {offer.advice}.</Notice>}
       <TextArea
         label="Query"
-        hint={`A topic is a table of partition, offset, timestamp, key, value, headers and value_text; value.name is a field. At most ${count(offer.rows)} rows and ${duration(offer.seconds * 1000)}.`}
+        hint={`Each topic is a table with the columns partition, offset, timestamp, key, value, headers and value_text. Select a field as value.name. Limits: ${count(offer.rows)} rows and ${duration(offer.seconds * 1000)}.`}
         placeholder={first("orders")}
         value={sql}
         onChange={setTyped}
@@ -97,9 +97,9 @@ function Workbench({ offer }: { offer: Offer }) {
           Cancel
         </button>
         <small>
-          <kbd>Ctrl</kbd> <kbd>Enter</kbd> runs
+          <kbd>Ctrl</kbd> <kbd>Enter</kbd> to run
         </small>
-        <CopyButton label="Copy as a command" text={commandLine(sql, offer)} />
+        <CopyButton label="Copy as command" text={commandLine(sql, offer)} />
         <div className="row end" role="group" aria-label="Examples">
           <small>Examples</small>
           {Object.entries(EXAMPLES).map(([name, example]) => (
@@ -129,14 +129,14 @@ function Outcome({ result }: { result: Result }) {
   const { state, rows, read, left } = result;
   const [opened, open] = useState<Row>();
   const columns = useMemo(() => columnsOf(result, open), [result.columns, rows[0]]);
-  const words = { running: "Running", done: "Done", cut: "Cut", cancelled: "Cancelled", failed: "Failed" };
+  const words = { running: "Running", done: "Done", cut: "Truncated", cancelled: "Cancelled", failed: "Failed" };
   return (
     <>
       <div className="row">
         <strong role="status">{words[state]}</strong>
         <span className="muted">
           {plural(rows.length, "row")} · {plural(read, "record")} read
-          {state === "running" && left > 0 && `, ${count(left)} to go`} · {duration(result.ms)}
+          {state === "running" && left > 0 && `, ${count(left)} remaining`} · {duration(result.ms)}
         </span>
         {state !== "running" && rows.length > 0 && (
           <div className="row end">
@@ -152,7 +152,7 @@ function Outcome({ result }: { result: Result }) {
       <Failure error={result.error ?? null} />
       {state === "cut" && (
         <Notice tone="warn">
-          These are the first rows only. <code>gracchus sql -o json</code> prints all.
+          The result is truncated. Use <code>gracchus sql -o json</code> to get all rows.
         </Notice>
       )}
       {result.warnings.map((warning) => (
@@ -192,5 +192,5 @@ function columnsOf({ columns, rows }: Result, open: (row: Row) => void): Column<
     const cell = (row: Row) => text(row.cells[n])?.slice(0, 300) ?? NONE;
     return { title, numeric, width: numeric ? 170 : undefined, cell };
   });
-  return [{ title: "Number of the row", untitled: true, width: 80, cell: number }, ...named];
+  return [{ title: "Row number", untitled: true, width: 80, cell: number }, ...named];
 }

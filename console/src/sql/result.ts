@@ -86,7 +86,7 @@ export function useResult() {
     change({});
     try {
       for await (const { event, data } of events("/sql", own.signal, { sql })) change(heard(result, event, data));
-      if (result.state === "running") throw new Error("the node has hung up; run the query again");
+      if (result.state === "running") throw new Error("the node closed the connection; run the query again");
     } catch (error) {
       change(own.signal.aborted ? { state: "cancelled" } : { state: "failed", error: error as Error });
     }

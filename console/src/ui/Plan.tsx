@@ -33,7 +33,7 @@ export interface PlanProps {
 
 /** Thrown by an `apply` that has changed nothing, since the plan no longer holds. It is planned again then. */
 export class StalePlan extends Error {
-  override message = "Nothing was done: somebody has changed this since the plan. Look at the new plan.";
+  override message = "No changes applied: the resource changed after the preview. Review the updated preview.";
 }
 
 function useApplied(apply: () => Promise<string>, planAgain: () => unknown, onDone: () => void) {
@@ -79,7 +79,7 @@ export function BriefPlan({ fields, verb = "Apply", plan, onDone }: BriefProps) 
   const error = applied.error ?? (settled === fields ? planned.error : null);
   return (
     <div ref={ref} className="brief">
-      <div tabIndex={0} role="group" aria-label="In brief" aria-live="polite">
+      <div tabIndex={0} role="group" aria-label="Preview" aria-live="polite">
         {error && <p className="bad">{error.message}</p>}
         {brief?.warnings.map((warning, n) => (
           <p key={n} className="warn">
@@ -89,13 +89,13 @@ export function BriefPlan({ fields, verb = "Apply", plan, onDone }: BriefProps) 
         {brief?.steps.map((step, n) => (
           <p key={n}>{step}</p>
         ))}
-        {!brief && !error && <p className="muted">What this does is shown here as you type.</p>}
+        {!brief && !error && <p className="muted">A preview appears here as you type.</p>}
       </div>
       <div className="stack">
         <button
           type="button"
           disabled={!brief || !!brief.confirm || applied.isPending}
-          title={brief?.confirm ? "It cannot be undone: review it first" : undefined}
+          title={brief?.confirm ? "This cannot be undone. Review it first." : undefined}
           onClick={() => applied.mutate()}
         >
           {verb} now
@@ -150,14 +150,14 @@ export function PlanDialog({ title, verb = "Apply", plan, apply, onClose, onDone
             ))}
             {command && (
               <>
-                <h3>The same on the command line</h3>
+                <h3>Equivalent command</h3>
                 <Code text={command} />
               </>
             )}
             {confirm && (
               <TextField
                 autoFocus
-                label={`This cannot be undone. Type “${confirm}” to go on`}
+                label={`This cannot be undone. Type “${confirm}” to confirm`}
                 value={typed}
                 onChange={setTyped}
               />

@@ -115,7 +115,7 @@ export function Table<T>(props: Props<T>) {
     scroller.current?.scrollTo({ top: 0 });
   }, [order, searched]);
 
-  if (!rows.length) return <Empty>{props.empty ?? "Nothing here."}</Empty>;
+  if (!rows.length) return <Empty>{props.empty ?? "No data."}</Empty>;
   const minWidth = columns.reduce((total, column) => total + (column.width ?? 180), onSelect ? 38 : 0);
   const gap = (rows: number) => rows > 0 && <tr aria-hidden style={{ height: rows * ROW_HEIGHT }} />;
   return (

@@ -114,7 +114,7 @@ export function Failure({ error }: { error: Error | null }) {
   const denied = error instanceof ApiError && error.status === 403;
   return (
     <Notice tone={denied ? "warn" : "bad"}>
-      {denied && <strong>Not allowed: </strong>}
+      {denied && <strong>Access denied: </strong>}
       {error.message}
     </Notice>
   );
@@ -128,7 +128,7 @@ export function Loaded<T>({ query, children }: { query: UseQueryResult<T, Error>
         <div className="row failure">
           <Failure error={query.error} />
           <button type="button" onClick={() => query.refetch()}>
-            Try again
+            Retry
           </button>
         </div>
       )}
@@ -151,7 +151,7 @@ export function CopyButton({ text, label = "Copy" }: { text: string | (() => str
       setCopied(true);
       setTimeout(() => setCopied(false), 1500);
     } catch {
-      toast("The browser does not allow copying here: select the text instead", "bad");
+      toast("The browser blocked clipboard access. Copy the text manually.", "bad");
     }
   };
   return (

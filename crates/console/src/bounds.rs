@@ -37,9 +37,9 @@ pub(crate) fn json_weight(json: &[u8]) -> usize {
 pub(crate) fn parsed(json: &[u8]) -> Result<Value, String> {
     // What is short is light.
     if json.len() > JSON_WEIGHT / 1024 && json_weight(json) > JSON_WEIGHT {
-        return Err("it has too many fields to be taken apart".to_owned());
+        return Err("too many fields to parse".to_owned());
     }
-    serde_json::from_slice(json).map_err(|error| format!("it is no JSON: {error}"))
+    serde_json::from_slice(json).map_err(|error| format!("invalid JSON: {error}"))
 }
 
 struct Unread {
@@ -63,7 +63,7 @@ pub(crate) async fn count_answer(user: User, mut request: Request, next: Next) -
     };
     let _permit = user.hold(size)?;
     let bytes = to_bytes(body, size).await;
-    let bytes = bytes.map_err(|_| Refusal::internal("the answer broke off"))?;
+    let bytes = bytes.map_err(|_| Refusal::internal("incomplete response body"))?;
     let unread = Bytes::from_owner(Unread { bytes, _permit });
     Ok(Response::from_parts(parts, Body::from(unread)))
 }

@@ -23,7 +23,7 @@ impl PlannedChange {
         match misread("", &web::json::parse("the change", json)?, &json!(change)) {
             Some(reason) => Err(Refusal::new(
                 StatusCode::UNPROCESSABLE_ENTITY,
-                format!("the change cannot be read: {reason}"),
+                format!("cannot parse the change: {reason}"),
             )),
             None => Ok(change),
         }

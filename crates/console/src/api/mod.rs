@@ -96,7 +96,7 @@ pub(crate) fn router(settings: Settings, registry: Registry) -> Router {
 fn late() -> Refusal {
     Refusal::new(
         StatusCode::GATEWAY_TIMEOUT,
-        "the cluster does not answer in time; try again",
+        "request to the cluster timed out; retry",
     )
 }
 
@@ -142,12 +142,12 @@ async fn weighed(request: Request) -> Result<(String, Permit), Refusal> {
     let (mut parts, body) = request.into_parts();
     let user = User::from_request_parts(&mut parts, &()).await?;
     let bytes = to_bytes(body, web::BODY_MAX).await;
-    let bytes = bytes.map_err(|_| Refusal::bad_request("the body of the request breaks off"))?;
+    let bytes = bytes.map_err(|_| Refusal::bad_request("incomplete request body"))?;
     web::json::check_content_type(&parts.headers)?;
     let json = web::json::decode(&bytes)?.into_owned();
     let weight = json_weight(json.as_bytes());
     if weight > JSON_WEIGHT {
-        let message = "the request has too many fields; send less at once";
+        let message = "the request has too many fields; split it into smaller requests";
         return Err(Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, message));
     }
     Ok((json, user.hold(weight)?))
@@ -156,7 +156,7 @@ async fn weighed(request: Request) -> Result<(String, Permit), Refusal> {
 fn names(Names { names }: &Names) -> Result<Vec<String>, Refusal> {
     if names.len() > FIGURES_MAX {
         return Err(Refusal::bad_request(format!(
-            "ask for the figures of {FIGURES_MAX} names at most"
+            "the request exceeds the limit of {FIGURES_MAX} names"
         )));
     }
     let mut names = names.clone();
@@ -186,7 +186,7 @@ async fn node(State(api): Shared, user: User) -> Answer {
         .await?;
     if !allowed.iter().any(|it| it.name() == "DESCRIBE") {
         return Err(Refusal::forbidden(
-            "a node's report takes the right describe on the cluster",
+            "viewing node metrics requires Describe on the cluster",
         ));
     }
     match api.settings.node.clone() {
@@ -319,7 +319,7 @@ async fn users(State(api): Shared, user: User) -> Answer {
 async fn acls(State(api): Shared, user: User) -> Answer {
     let explained = |error: ClientError| match error.code() {
         Some(ErrorCode::SecurityDisabled) => ClientError::Refused(
-            "this cluster has no ACLs: they take authorizer.class.name on every node".into(),
+            "ACLs are disabled; set authorizer.class.name on every node to enable them".into(),
         ),
         _ => error,
     };
@@ -381,9 +381,9 @@ async fn apply(State(api): Shared, user: User, Sent(sent, _held): Sent<Box<RawVa
     let goes_on = |_| {
         Refusal::new(
             StatusCode::GATEWAY_TIMEOUT,
-            "the change takes long, and goes on; look at what came of it",
+            "timed out waiting for the change, which is still running; check the result before retrying",
         )
     };
     let ended = timeout(PATIENCE, applying).await.map_err(goes_on)?;
-    shown(ended.map_err(|_| Refusal::internal("the change broke off; look at what came of it"))??)
+    shown(ended.map_err(|_| Refusal::internal("the change was interrupted; check the result"))??)
 }

@@ -39,7 +39,7 @@ pub(super) async fn look(
         (true, _) => {
             return Err(Refusal::new(
                 StatusCode::METHOD_NOT_ALLOWED,
-                "schemas are changed by /api/plan and /api/apply",
+                "use /api/plan and /api/apply to change schemas",
             ));
         }
     };
@@ -71,7 +71,7 @@ async fn ask(
         (status, answer) if status.is_success() => Ok(answer),
         (status, answer) => Err(Refusal::new(
             status,
-            answer["message"].as_str().unwrap_or("the registry refuses"),
+            answer["message"].as_str().unwrap_or("schema registry request failed"),
         )),
     }
 }
@@ -157,7 +157,7 @@ impl Call {
             Change::SetCompatibility { subject, level } => {
                 if !LEVELS.contains(&level.as_str()) {
                     return Err(Refusal::bad_request(format!(
-                        "a level is one of {}",
+                        "invalid compatibility level; expected one of {}",
                         LEVELS.join(", ")
                     )));
                 }
@@ -172,8 +172,8 @@ impl Call {
                     .await,
                 )?;
                 plan.title = format!(
-                    "Set the compatibility of {}",
-                    subject.as_deref().unwrap_or("all subjects without their own")
+                    "Set the compatibility level of {}",
+                    subject.as_deref().unwrap_or("all subjects without an override")
                 );
                 plan.step(
                     "compatibility".to_owned(),
@@ -182,7 +182,7 @@ impl Call {
                 );
                 plan.warnings.extend(
                     (level == "NONE")
-                        .then(|| "any schema is taken then, even one that no consumer can read".to_owned()),
+                        .then(|| "NONE accepts any schema, even one that breaks consumers".to_owned()),
                 );
             }
             _ => self.plan_delete(api, user, &change, &mut plan).await?,
@@ -210,7 +210,7 @@ impl Call {
         )?;
         if !same.is_null() {
             plan.warnings.push(format!(
-                "that is version {} already; nothing changes",
+                "this schema is already registered as version {}; nothing will change",
                 same["version"]
             ));
             return Ok(());
@@ -234,15 +234,15 @@ impl Call {
                 .collect();
             return Err(Refusal::new(
                 StatusCode::CONFLICT,
-                format!("the schema does not fit those before it: {}", reasons.join("; ")),
+                format!("incompatible with an earlier schema: {}", reasons.join("; ")),
             ));
         }
         let latest = if_there(ask(api, user, "GET", &format!("{}/latest", self.path), None).await)?;
         let before = latest["version"].as_i64().map(|it| format!("version {it}"));
         let after = if before.is_some() {
-            "a new version"
+            "new version"
         } else {
-            "a first version"
+            "first version"
         };
         plan.step(format!("subject {subject}"), before, Some(after.to_owned()));
         Ok(())
@@ -273,12 +273,12 @@ impl Call {
         .await?;
         let all = all.as_array().into_iter().flatten().filter_map(Value::as_i64);
         for it in all.filter(|it| version.is_none_or(|version| i64::from(version) == *it)) {
-            let after = (!permanent).then(|| "hidden; still found by its id".to_owned());
+            let after = (!permanent).then(|| "soft-deleted; still available by id".to_owned());
             plan.step(format!("version {it}"), Some("registered".to_owned()), after);
         }
         if plan.steps.is_empty() {
             return Err(Refusal::not_found(format!(
-                "subject {subject} has no such version"
+                "version not found in subject {subject}"
             )));
         }
         plan.title = match version {
@@ -289,7 +289,7 @@ impl Call {
         if *permanent {
             plan.command = format!("{}\n{}", plan.command, self.curl(api, "?permanent=true"));
             plan.warnings
-                .push("records that were written with these schemas may not be read any more".to_owned());
+                .push("records written with these schemas may become undecodable".to_owned());
         }
         Ok(())
     }
@@ -298,10 +298,10 @@ impl Call {
         let answer = ask(api, user, self.method, &self.path, self.body.clone()).await;
         Ok(Applied::whole(match change {
             Change::RegisterSchema { subject, .. } => {
-                format!("{subject} has the schema, with id {}", answer?["id"])
+                format!("registered schema id {} under subject {subject}", answer?["id"])
             }
             Change::SetCompatibility { level, .. } => {
-                answer.map(|_| format!("the compatibility is {level} now"))?
+                answer.map(|_| format!("compatibility level set to {level}"))?
             }
             // The registry deletes for good only what is hidden, which it may have been before.
             Change::DeleteSubject { permanent: true, .. } => {
@@ -314,9 +314,9 @@ impl Call {
                     None,
                 )
                 .await?;
-                "deleted for good".to_owned()
+                "permanently deleted".to_owned()
             }
-            _ => answer.map(|_| "deleted; still found by id".to_owned())?,
+            _ => answer.map(|_| "soft-deleted; still available by id".to_owned())?,
         }))
     }
 }

@@ -29,7 +29,7 @@ const TARGETS: usize = 200;
 /// So much is on its way before answers are waited for.
 const WINDOW_BYTES: usize = 4 << 20;
 
-const ELSEWHERE: &str = "it only names a record of another topic; send it back there, or copy from there";
+const ELSEWHERE: &str = "the record only references another topic; redrive it, or copy from that topic";
 
 /// A record that passed the filter.
 struct Letter {
@@ -123,7 +123,7 @@ impl Routing {
             }
         }
         if raw.headers.len() > HEADERS {
-            return Ok(Fate::Stays(format!("it has more than {HEADERS} headers")));
+            return Ok(Fate::Stays(format!("more than {HEADERS} headers")));
         }
         let is_kept = |it: &RecordHeader| {
             is_again || self.copying.keep_error_headers || !origin::tells_of_error(&it.key)
@@ -155,7 +155,7 @@ impl Routing {
             return Ok(known.clone());
         }
         if self.targets.len() >= TARGETS {
-            return Ok(Err(format!("it is for none of the first {TARGETS} topics")));
+            return Ok(Err(format!("exceeds the limit of {TARGETS} target topics")));
         }
         let found = for_good(writable(&self.client, topic).await)?;
         self.targets.insert(topic.to_owned(), found.clone());
@@ -163,7 +163,7 @@ impl Routing {
     }
 
     async fn original(&mut self, place: Origin) -> Result<Result<ConsumerRecord, String>, Refusal> {
-        let gone = || "the letter has no key and value, and the record that it names is gone".to_owned();
+        let gone = || "the dead letter has no key or value, and its original record was not found".to_owned();
         let Some((partition, offset)) = place
             .partition
             .zip(place.offset)
@@ -230,7 +230,7 @@ pub(super) async fn plan(
     if let Some(reason) = &reader.failure {
         skip(
             &mut plan.skipped,
-            format!("the filter has no answer: {reason}"),
+            format!("filter evaluation failed: {reason}"),
             reader.failed,
         );
     }
@@ -294,7 +294,7 @@ pub(super) async fn apply(
 ) -> Result<Response, Refusal> {
     if copying.targets.is_empty() || copying.targets.len() > TARGETS || !are_sound(&copying.ranges) {
         return Err(Refusal::bad_request(
-            "ask for a plan first, and send its `ranges` and `targets`",
+            "request a plan first, and send its `ranges` and `targets`",
         ));
     }
     let permit = user.permit(Costly::Scan)?;
@@ -323,7 +323,7 @@ pub(super) async fn apply(
                 told = Instant::now();
             }
         }
-        let account = writer.finish(&user, "records were copied");
+        let account = writer.finish(&user, "records copied");
         drop((permit, reader, routing));
         events.send("done", &account).await;
     });
@@ -345,7 +345,7 @@ async fn step(
             .iter()
             .map(|it| it.records.clamp(0, 1 << 53))
             .sum();
-        let message = format!("{lacking} records of the plan are gone, or can no longer be copied");
+        let message = format!("{lacking} planned records no longer exist or cannot be copied");
         return if lacking == 0 {
             Ok(false)
         } else {
@@ -356,7 +356,7 @@ async fn step(
     for letter in letters {
         let (partition, offset) = (Some(letter.raw.partition.partition), letter.raw.offset);
         if !left.is_empty() || writer.account.failure.is_some() {
-            left.push((partition, offset, "it came after the failure".to_owned()));
+            left.push((partition, offset, "skipped after an earlier failure".to_owned()));
             continue;
         }
         match routing.route(letter).await {
@@ -374,7 +374,7 @@ async fn step(
                 _ => left.push((
                     partition,
                     offset,
-                    format!("the plan has no more for `{}`; plan again", record.topic),
+                    format!("exceeds the planned count for `{}`; plan again", record.topic),
                 )),
             },
             Ok(Fate::WithoutOrigin | Fate::Stays(_)) => {}

@@ -15,9 +15,9 @@ use super::origin::masking;
 use super::record::{Decoder, HEADERS, Part, Record};
 use super::types::{Draft, Encoding, Format, Input};
 
-pub(super) const UNCOVERED: &str = "it has masks that the target lacks, and is not copied there";
+pub(super) const UNCOVERED: &str = "cannot copy masked fields to a topic that lacks the same masks";
 const HAS_STARS: &str =
-    "the stars of a mask are not written; leave them where they were, or type what belongs there";
+    "cannot produce a mask placeholder (******); leave it in its original field, or enter a real value";
 
 /// The record that was edited.
 pub(super) struct Original {
@@ -36,7 +36,7 @@ pub(super) struct Encoder {
 impl Encoder {
     pub(super) fn encode(&self, draft: &Draft) -> Result<ProducerRecord, String> {
         if draft.headers.len() > HEADERS {
-            return Err(format!("a record has {HEADERS} headers at most here"));
+            return Err(format!("the record exceeds the limit of {HEADERS} headers"));
         }
         let original = self.original.as_ref();
         let mut takes_masked = false;
@@ -67,7 +67,7 @@ impl Encoder {
                 // Under another name it would not be masked.
                 let (raw, shown) = found
                     .filter(|(_, it)| it.name == header.name)
-                    .ok_or("the original has no such header")?;
+                    .ok_or("header not found in the original record")?;
                 (key, was) = (raw.key.clone(), raw.value.as_ref().zip(shown.value.as_ref()));
             }
             headers.push(RecordHeader {
@@ -102,7 +102,7 @@ impl Encoder {
     /// `was` is that part of the original: as it was written, and as it was shown.
     fn part(&self, name: &str, input: &Input, was: Option<(&Bytes, &Part)>) -> Result<Option<Bytes>, String> {
         if input.encoding == Encoding::Same {
-            self.original.as_ref().ok_or("there is no original")?;
+            self.original.as_ref().ok_or("encoding `same` requires an original record")?;
             return Ok(was.map(|(bytes, _)| bytes.clone()));
         }
         match was {
@@ -133,13 +133,13 @@ impl Encoder {
             Encoding::Schema => self.by_schema(input, &parsed(text)?)?,
             Encoding::Base64 => BASE64_STANDARD_NO_PAD
                 .decode(packed().trim_end_matches('='))
-                .map_err(|_| "it is no base64")?
+                .map_err(|_| "invalid base64")?
                 .into(),
             Encoding::Integer => {
                 let number: i64 = text
                     .trim()
                     .parse()
-                    .map_err(|_| "it is no whole number of 64 bits")?;
+                    .map_err(|_| "invalid 64-bit integer")?;
                 number.to_be_bytes().to_vec().into()
             }
             Encoding::Hex => {
@@ -152,7 +152,7 @@ impl Encoder {
                     .map(|pair| Some(pair[0]? << 4 | (*pair.get(1)?)?));
                 bytes
                     .collect::<Option<Bytes>>()
-                    .ok_or("hex has two digits from 0 to f for each byte")?
+                    .ok_or("invalid hex: expected two digits (0-9, a-f) per byte")?
             }
         }))
     }
@@ -161,12 +161,12 @@ impl Encoder {
         let (id, codec) = input
             .schema_id
             .and_then(|id| self.codecs.get_key_value(&id))
-            .ok_or("choose a subject")?;
+            .ok_or("a subject is required")?;
         let message = Some(input.message.as_str()).filter(|it| !it.is_empty());
         let bytes = codec.encode(*id, value, Style::Plain, message);
         bytes
             .map(Bytes::from)
-            .map_err(|error| format!("it does not fit schema {id}: {error}"))
+            .map_err(|error| format!("does not match schema {id}: {error}"))
     }
 
     /// An edited part with what its stars stand for. Only in the form that it had: there the same masks find it again.
@@ -192,7 +192,7 @@ impl Encoder {
             // The reason might quote what is masked.
             _ => self
                 .by_schema(input, &edited)
-                .map_err(|_| "it does not fit its schema".to_owned()),
+                .map_err(|_| "does not match the schema".to_owned()),
         }
     }
 }

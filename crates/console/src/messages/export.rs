@@ -41,7 +41,7 @@ pub(super) async fn fetch(
     let mut finder = Finder::new(user, user.new_client(), IsolationLevel::ReadUncommitted)?;
     let gone = || {
         Refusal::not_found(format!(
-            "partition {partition} has no record at offset {offset}, or no more"
+            "partition {partition} has no record at offset {offset}; it may have been deleted"
         ))
     };
     let raw = finder.find(topic, partition, offset).await?.ok_or_else(gone)?;
@@ -118,7 +118,7 @@ pub(super) async fn download(
 ) -> Result<Response, Refusal> {
     let is_key = name == "key";
     if !is_key && name != "value" {
-        return Err(Refusal::not_found("a record has a `key` and a `value`"));
+        return Err(Refusal::not_found("expected `key` or `value` in the path"));
     }
     let Fetched {
         raw,
@@ -136,7 +136,7 @@ pub(super) async fn download(
     });
     let bytes = part
         .await?
-        .ok_or_else(|| Refusal::not_found(format!("its {name} is null")))?;
+        .ok_or_else(|| Refusal::not_found(format!("the record's {name} is null")))?;
     Ok(file(
         &format!("{topic}-{partition}-{offset}.{name}"),
         bytes.into(),

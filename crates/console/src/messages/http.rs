@@ -47,7 +47,7 @@ impl<S: Send + Sync, T: DeserializeOwned> FromRequest<S> for Asked<T> {
 
 pub(crate) fn check_topic(name: &str) -> Result<(), Refusal> {
     let wrong =
-        || Refusal::bad_request("the name of a topic has up to 249 letters, digits, `.`, `_` and `-`");
+        || Refusal::bad_request("invalid topic name: use up to 249 letters, digits, `.`, `_` and `-`");
     is_topic(name).then_some(()).ok_or_else(wrong)
 }
 
@@ -65,7 +65,7 @@ impl Wanted {
         let log = reader.scan.log();
         let mut spans = match &self.cursor {
             Some(cursor) => {
-                from_cursor(cursor).ok_or_else(|| Refusal::bad_request("this is no cursor; begin anew"))?
+                from_cursor(cursor).ok_or_else(|| Refusal::bad_request("invalid cursor; restart the search"))?
             }
             None => {
                 spans(
@@ -100,7 +100,8 @@ impl Wanted {
         };
         if paths.len() > COLUMNS || !paths.iter().all(is_path) {
             return Err(Refusal::bad_request(format!(
-                "name up to {COLUMNS} columns, as `value.customer.name, key.id, headers.trace-id`"
+                "invalid columns: expected up to {COLUMNS}, \
+                 such as `value.customer.name, key.id, headers.trace-id`"
             )));
         }
         Ok(paths.into_iter().map(str::to_owned).collect())
@@ -156,7 +157,7 @@ impl Wanted {
                 (Ok(first), Ok(last)) if first <= last && partitions.len() < NAMED => {
                     partitions.extend((first..=last).take(NAMED));
                 }
-                _ => return Err(Refusal::bad_request("partitions are written as 0,2,5-9")),
+                _ => return Err(Refusal::bad_request("invalid partitions: expected a list like 0,2,5-9")),
             }
         }
         Ok(partitions)
@@ -170,7 +171,11 @@ impl Wanted {
             let (partition, offset) = place.split_once(':').filter(|_| index < NAMED)?;
             Some((partition.parse().ok()?, offset.parse().ok()?))
         });
-        let wrong = || Refusal::bad_request(format!("places are written as 0:17,2:5, and {NAMED} at most"));
+        let wrong = || {
+            Refusal::bad_request(format!(
+                "invalid `places`: expected up to {NAMED} partition:offset pairs, such as 0:17,2:5"
+            ))
+        };
         places.collect::<Option<_>>().map(Some).ok_or_else(wrong)
     }
 }

@@ -83,12 +83,12 @@ pub(super) async fn apply(
                     .collect(),
             )
             .await;
-        writer.finish(&user, "records were produced")
+        writer.finish(&user, "records produced")
     });
     writing
         .await
         .map(Json)
-        .map_err(|_| Refusal::internal("writing broke off; look what the topic has"))
+        .map_err(|_| Refusal::internal("produce was interrupted; check which records were written"))
 }
 
 /// The records, and the size that may be told of them: that of what is masked would tell something.
@@ -100,7 +100,7 @@ async fn prepare(
     mut production: Production,
 ) -> Result<(Vec<ProducerRecord>, usize), Refusal> {
     if production.records.is_empty() {
-        return Err(Refusal::bad_request("there are no records to write"));
+        return Err(Refusal::bad_request("no records to produce"));
     }
     let partitions = writable(client, topic).await?;
     let (mut latest, mut codecs) = (HashMap::new(), HashMap::new());
@@ -114,7 +114,7 @@ async fn prepare(
     {
         if latest.len().max(codecs.len()) > SCHEMAS {
             return Err(Refusal::bad_request(format!(
-                "{SCHEMAS} schemas at most are used at once"
+                "the request exceeds the limit of {SCHEMAS} schemas"
             )));
         }
         let id = match input.schema_id.or(latest.get(&input.subject).copied()) {
@@ -137,7 +137,7 @@ async fn prepare(
         }) => Some(fetch(source, user, (topic, *partition, *offset), &Wanted::default()).await?),
         Some(_) => {
             return Err(Refusal::bad_request(
-                "an original has a topic, a partition and an offset",
+                "`original` requires a topic, a partition and an offset",
             ));
         }
         None => None,
@@ -180,13 +180,13 @@ fn encode(
             .filter(|it| !usize::try_from(*it).is_ok_and(|it| it < partitions))
         {
             return Err(named(format!(
-                "there is no partition {wanted}; the topic has {partitions}"
+                "partition {wanted} does not exist; the topic's partition count is {partitions}"
             )));
         }
         let record = encoder.encode(draft).map_err(named)?;
         bytes += size(&record).max(original);
         if bytes > BYTES {
-            return Err(format!("{} MiB at most are written at once", BYTES >> 20));
+            return Err(format!("the records exceed the limit of {} MiB per request", BYTES >> 20));
         }
         records.push(record);
     }
@@ -200,7 +200,7 @@ fn encode(
 
 async fn latest_id(source: &Source, user: &User, subject: &str) -> Result<i32, Refusal> {
     if subject.is_empty() {
-        return Err(Refusal::bad_request("choose a subject"));
+        return Err(Refusal::bad_request("a subject is required"));
     }
     let escaped = utf8_percent_encode(subject, NON_ALPHANUMERIC);
     let path = format!("/subjects/{escaped}/versions/latest");

@@ -147,7 +147,7 @@ impl Decoding {
         let most = if id < 1 << 20 { SCHEMAS * 8 } else { SCHEMAS };
         if !known.contains_key(&id) && known.len() < most {
             let codec = self.registry.codec(&self.user, id).await;
-            let codec = codec.map_err(|refusal| format!("schema {id} is not to be had: {}", refusal.message));
+            let codec = codec.map_err(|refusal| format!("cannot fetch schema {id}: {}", refusal.message));
             Arc::make_mut(&mut self.decoder).codecs.insert(id, codec);
         }
     }

@@ -237,7 +237,7 @@ impl Decoder {
             .filter(|it| is_named(it) && part.format != Format::RawProtobuf)
         else {
             return Part::stars(Some(
-                "fields of it are masked, and it cannot be taken apart into fields",
+                "fully masked: field masks apply, but the data cannot be decoded into fields",
             ));
         };
         // Bytes may hold more than the fields tell: a name that comes twice, or one that the schema lacks.
@@ -258,7 +258,7 @@ impl Decoder {
                 .filter(|it| it.len() + 4 > head.len());
             return Part {
                 is_cut: true,
-                problem: Some("it is too large to be taken apart; download it".to_owned()),
+                problem: Some("too large to decode; download it instead".to_owned()),
                 ..plain(text.map_or(head, str::as_bytes))
             };
         }
@@ -269,7 +269,7 @@ impl Decoder {
             Format::Text => Ok(Part::of_text(format, String::from_utf8_lossy(bytes).into_owned())),
             Format::Hex => Ok(Part::of_text(format, hex(bytes))),
             Format::RawProtobuf => {
-                let fields = guess_protobuf(bytes).ok_or_else(|| "it is no Protobuf".to_owned());
+                let fields = guess_protobuf(bytes).ok_or_else(|| "invalid Protobuf".to_owned());
                 fields.map(|it| Part::of_fields(format, it))
             }
             Format::Integer => match bytes {
@@ -279,7 +279,7 @@ impl Decoder {
                         .fold(i64::from(*first as i8), |sum, it| sum << 8 | i64::from(*it));
                     Ok(Part::of_fields(format, number.into()))
                 }
-                _ => Err("a whole number has 1, 2, 4 or 8 bytes".to_owned()),
+                _ => Err("invalid integer: expected 1, 2, 4 or 8 bytes".to_owned()),
             },
         };
         read.unwrap_or_else(|problem| Part {
@@ -309,14 +309,14 @@ impl Decoder {
     }
 
     fn framed(&self, bytes: &[u8]) -> Result<Part, String> {
-        let (id, rest) = schema_id(bytes).ok_or("it does not begin with the id of a schema")?;
+        let (id, rest) = schema_id(bytes).ok_or("missing magic byte and schema id")?;
         let codec = self
             .codecs
             .get(&id)
-            .ok_or("its schema was not looked for")?
+            .ok_or("schema not fetched: too many distinct schema ids")?
             .as_ref()?;
         let fields = codec.decode(rest, self.style);
-        let fields = fields.map_err(|error| format!("schema {id} does not fit it: {error}"))?;
+        let fields = fields.map_err(|error| format!("cannot decode with schema {id}: {error}"))?;
         let format = match codec.schema_type() {
             SchemaType::Avro => Format::Avro,
             SchemaType::Protobuf => Format::Protobuf,

@@ -135,7 +135,7 @@ impl Scan {
             self.stalled + began.elapsed()
         };
         if self.stalled > STALL {
-            return Err(Refusal::unavailable("the partitions do not answer; try again"));
+            return Err(Refusal::unavailable("timed out fetching from the partitions; retry"));
         }
         Ok(Some(records))
     }

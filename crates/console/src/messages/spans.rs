@@ -36,7 +36,7 @@ pub async fn spans(
     let known = client.topic(topic, WhenMissing::Fail).await?;
     if let Some(stranger) = partitions.iter().find(|it| known.partition(**it).is_none()) {
         let message = format!(
-            "there is no partition {stranger}; the topic has {}",
+            "partition {stranger} does not exist; the topic's partition count is {}",
             known.partitions.len()
         );
         return Err(Refusal::bad_request(message));
@@ -137,7 +137,7 @@ impl Log<'_> {
         let topic = self.client.topic(self.topic, WhenMissing::Fail).await?;
         let key = |partition: &i32| TopicPartition::new(topic.name.clone(), *partition);
         if let Some(stranger) = partitions.iter().find(|it| topic.partition(**it).is_none()) {
-            return Err(Refusal::not_found(format!("there is no partition {stranger}")));
+            return Err(Refusal::not_found(format!("partition {stranger} does not exist")));
         }
         let wanted: BTreeMap<_, _> = partitions.iter().map(|it| (key(it), spec)).collect();
         let found = self.client.list_offsets(&wanted, self.isolation).await?;
@@ -151,7 +151,7 @@ impl Log<'_> {
                         .and_then(|it| it.as_ref().err())
                         .map(ToString::to_string)
                         .unwrap_or_default();
-                    let message = format!("partition {partition} does not answer; choose the others. {why}");
+                    let message = format!("partition {partition} is unavailable; select the others. {why}");
                     Err(Refusal::unavailable(message))
                 }
             });

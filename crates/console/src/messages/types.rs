@@ -298,7 +298,7 @@ fn drafts<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Draft>, D::E
         type Value = Vec<Draft>;
 
         fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-            write!(f, "a list of {DRAFTS} records at most")
+            write!(f, "a list of at most {DRAFTS} records")
         }
 
         fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Vec<Draft>, A::Error> {

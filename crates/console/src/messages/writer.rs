@@ -21,14 +21,14 @@ pub(super) async fn writable(client: &Client, topic: &str) -> Result<usize, Refu
     let known = client.topic(topic, WhenMissing::Fail).await?;
     if known.is_internal {
         return Err(Refusal::forbidden(format!(
-            "topic `{topic}` is written by the cluster alone"
+            "cannot produce to internal topic `{topic}`"
         )));
     }
     let rights = client.topic_operations(&[topic.to_owned()]).await?;
     let lacks = |it: &Vec<Operation>| !it.is_empty() && !it.contains(&Operation::Write);
     if rights.iter().any(|(_, it)| it.as_ref().is_ok_and(lacks)) {
         return Err(Refusal::forbidden(format!(
-            "you may not write to topic `{topic}`"
+            "producing requires Write on topic `{topic}`"
         )));
     }
     Ok(known.partitions.len())
@@ -77,7 +77,7 @@ impl Writer {
         let mut sent = Vec::new();
         for (partition, offset, record) in records {
             if self.account.failure.is_some() {
-                self.leave(partition, offset, "it came after the failure");
+                self.leave(partition, offset, "skipped after an earlier failure");
                 continue;
             }
             match self.producer.send(record).await {
@@ -132,7 +132,7 @@ impl Writer {
     /// Brokers do not log what is produced, so it is said here who wrote how much.
     pub(super) fn finish(self, user: &User, what: &str) -> Account {
         for Tally { topic, records } in &self.account.written {
-            tracing::info!(user = user.name(), topic, records, "{what} in the console");
+            tracing::info!(user = user.name(), topic, records, "{what} from the console");
         }
         self.account
     }

@@ -11,7 +11,7 @@ use web::Refusal;
 
 const PROGRAM: &str = "gracchus-sql";
 const VARIABLE: &str = "GRACCHUS_SQL";
-const INSTALL: &str = "`cargo install --locked --path sql` in the source of Gracchus installs it";
+const INSTALL: &str = "to install it, run `cargo install --locked --path sql` in the Gracchus source tree";
 
 /// The program `gracchus-sql`. By default it is looked for at each query, so that installing it takes no restart: where
 /// `GRACCHUS_SQL` says, or else beside the running binary and then in the `PATH`.
@@ -37,12 +37,12 @@ impl Engine {
         let (found, place) = match self.named.clone().or_else(|| variable().map(PathBuf::from)) {
             Some(named) => (
                 std::path::absolute(named).ok().filter(|it| is_program(it)),
-                "where GRACCHUS_SQL says",
+                "at the path in GRACCHUS_SQL",
             ),
-            None => (in_usual_places(), "beside `gracchus` or in the PATH"),
+            None => (in_usual_places(), "next to `gracchus` or in PATH"),
         };
         found.ok_or_else(|| {
-            let message = format!("SQL takes the program `{PROGRAM}`, which is not {place}; {INSTALL}");
+            let message = format!("SQL engine `{PROGRAM}` not found {place}; {INSTALL}");
             Refusal::new(StatusCode::NOT_IMPLEMENTED, message)
         })
     }
@@ -58,7 +58,7 @@ impl Engine {
             .stderr(Stdio::null())
             .kill_on_drop(true)
             .spawn()
-            .map_err(|error| Refusal::unavailable(format!("`{PROGRAM}` does not start: {error}; {INSTALL}")))
+            .map_err(|error| Refusal::unavailable(format!("cannot start `{PROGRAM}`: {error}; {INSTALL}")))
     }
 }
 

@@ -55,7 +55,7 @@ async fn run(
     let (time, end) = (sql.time, Instant::now() + sql.time);
     let late = move |_| {
         let message = format!(
-            "the query takes more than {} s; narrow it by timestamp, partition or offset, or run it by `gracchus sql`",
+            "query timed out after {} s; narrow it by timestamp, partition or offset, or use `gracchus sql`",
             time.as_secs()
         );
         Refusal::new(StatusCode::GATEWAY_TIMEOUT, message)

@@ -72,7 +72,7 @@ pub(super) struct Pipe {
 impl Pipe {
     pub(super) fn new(mut child: Child, line_bytes: usize) -> Result<Pipe, Refusal> {
         let ends = child.stdin.take().zip(child.stdout.take());
-        let (input, output) = ends.ok_or_else(|| Refusal::internal("the engine has no pipes"))?;
+        let (input, output) = ends.ok_or_else(|| Refusal::internal("cannot open pipes to the SQL engine"))?;
         Ok(Pipe {
             child,
             input,
@@ -112,7 +112,7 @@ impl Pipe {
                 return Err(self.death().await);
             }
             let message =
-                "the rows are too large; select fewer fields, or a part of each by `left(.., 1000)`";
+                "the rows are too large; select fewer fields, or truncate them with `left(.., 1000)`";
             return Err(Refusal::bad_request(message));
         }
         let said = if line.len() < SHORT_LINE {
@@ -126,16 +126,16 @@ impl Pipe {
     async fn death(&mut self) -> Refusal {
         let how = match timeout(LAST_BREATH, self.child.wait()).await {
             Ok(Ok(status)) => status.to_string(),
-            _ => "it has hung up".to_owned(),
+            _ => "pipe closed".to_owned(),
         };
         Refusal::internal(format!(
-            "the engine has died ({how}), most likely for want of memory; sort, join and group less, \
-             or give `gracchus sql` more by --memory"
+            "the SQL engine exited ({how}), probably out of memory; sort, join or group fewer rows, \
+             or run `gracchus sql` with a higher --memory"
         ))
     }
 }
 
 pub(super) fn misunderstood() -> Refusal {
-    let message = "`gracchus-sql` is not understood; install the one of this version of Gracchus";
+    let message = "invalid response from `gracchus-sql`; install the version that matches Gracchus";
     Refusal::new(StatusCode::BAD_GATEWAY, message)
 }

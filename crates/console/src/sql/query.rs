@@ -106,7 +106,7 @@ impl Query {
         limits: Limits,
     ) -> Result<Query, Refusal> {
         if sql.len() > SQL_BYTES {
-            return Err(Refusal::bad_request("a query has 64 KiB at most"));
+            return Err(Refusal::bad_request("the query exceeds the limit of 64 KiB"));
         }
         let permit = user.permit(Costly::Query)?;
         let mut pipe = Pipe::new(engine.start()?, limits.line_bytes)?;
@@ -158,7 +158,7 @@ impl Query {
     }
 
     async fn heed(&mut self, said: Said) -> Result<(), Refusal> {
-        let too_many = |what: String| Err(Refusal::bad_request(format!("a query has {what} at most")));
+        let too_many = |what: String| Err(Refusal::bad_request(format!("a query is limited to {what}")));
         match said {
             Said::Sample(_) if self.sampled == TOPICS => return too_many(format!("{TOPICS} topics")),
             Said::Sample(topic) => {
@@ -168,7 +168,7 @@ impl Query {
                     .await?;
             }
             Said::Open(_) if self.scans.len() == SCANS => {
-                return too_many(format!("{SCANS} readings of topics under way"));
+                return too_many(format!("{SCANS} concurrent topic scans"));
             }
             Said::Open(open) => {
                 let scan = Scan::open(&self.source, &self.user, &open.topic, &open.part).await;
@@ -212,8 +212,10 @@ impl Query {
         if let Some(problem) = lines.iter().find_map(|it| it.problem.as_ref())
             && self.warned.insert(topic.to_owned())
         {
-            let warning =
-                format!("some keys or values of `{topic}` are text without fields; the first: {problem}");
+            let warning = format!(
+                "some keys or values of `{topic}` cannot be decoded and are read as text; \
+                 first error: {problem}"
+            );
             self.events.push_back(Event::Warning(warning));
         }
         self.pipe
@@ -241,6 +243,6 @@ impl Query {
 fn about(topic: &str, refusal: Refusal) -> Refusal {
     Refusal::new(
         refusal.status,
-        format!("`{topic}` cannot be read: {}", refusal.message),
+        format!("cannot read topic `{topic}`: {}", refusal.message),
     )
 }

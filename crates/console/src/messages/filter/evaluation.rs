@@ -60,7 +60,7 @@ pub(super) fn passes(program: &Program, record: &Record) -> Result<bool, String>
         bound: Vec::new(),
     };
     evaluation.truth(&program.tree).map_err(|failure| match failure {
-        Failure::TooCostly => "the filter takes too many steps; write it more simply".to_owned(),
+        Failure::TooCostly => "the filter takes too many steps; simplify it".to_owned(),
         Failure::Because(reason) => reason,
     })
 }
@@ -77,7 +77,7 @@ impl<'a> Evaluation<'a> {
     fn truth(&mut self, node: &'a IdedExpr) -> Result<bool, Failure> {
         match &*self.value(node)? {
             Value::Bool(truth) => Ok(*truth),
-            other => because(format!("true or false is needed, not {}", functions::kind(other))),
+            other => because(format!("expected bool, got {}", functions::kind(other))),
         }
     }
 
@@ -157,7 +157,7 @@ impl<'a> Evaluation<'a> {
             "timestamp" => record.timestamp.into(),
             "now" => jiff::Timestamp::now().as_millisecond().into(),
             _ if TYPES.contains(&name) => name.into(),
-            _ => return because(format!("`{name}` is unknown")),
+            _ => return because(format!("unknown variable `{name}`")),
         };
         // Headers of one name are one field, but all were copied.
         self.budget.pay(
@@ -193,7 +193,7 @@ impl<'a> Evaluation<'a> {
                         Cow::Borrowed(list) => list.get(at).map(Cow::Borrowed),
                         Cow::Owned(mut list) => list.get_mut(at).map(|it| Cow::Owned(it.take())),
                     }
-                    .map_or_else(|| because(format!("the list has no item {at}")), Ok),
+                    .map_or_else(|| because(format!("list index {at} is out of range")), Ok),
                     (holder, _) => field(holder, &functions::name_of(&index)?),
                 }
             }
@@ -237,7 +237,7 @@ impl<'a> Evaluation<'a> {
                 }
                 other => {
                     return because(format!(
-                        "a list or a map is needed, not {}",
+                        "expected list or map, got {}",
                         functions::kind(other)
                     ));
                 }
@@ -267,7 +267,7 @@ fn field<'a>(holder: Cow<'a, Value>, name: &str) -> Outcome<'a> {
         Cow::Borrowed(holder) => holder.get(name).map(Cow::Borrowed),
         Cow::Owned(mut holder) => holder.get_mut(name).map(|it| Cow::Owned(it.take())),
     };
-    found.map_or_else(|| because(format!("there is no field `{name:.60}`")), Ok)
+    found.map_or_else(|| because(format!("no such field `{name:.60}`")), Ok)
 }
 
 fn literal(written: &LiteralValue) -> Value {

@@ -71,14 +71,14 @@ pub(super) fn name_of(value: &Value) -> Result<Cow<'_, str>, Failure> {
     match value {
         Value::String(text) => Ok(text.into()),
         Value::Bool(_) | Value::Number(_) => Ok(value.to_string().into()),
-        other => because(format!("{} is no key", kind(other))),
+        other => because(format!("invalid map key type {}", kind(other))),
     }
 }
 
 fn unfit<T>(name: &str, values: &[&Value]) -> Result<T, Failure> {
     let kinds: Vec<&str> = values.iter().take(4).map(|it| kind(it)).collect();
     because(format!(
-        "`{}` does not take {}",
+        "`{}` cannot be applied to {}",
         name.trim_matches(['_', '@']),
         kinds.join(" and ")
     ))
@@ -140,7 +140,8 @@ pub(super) fn call(program: &Program, name: &str, values: &[&Value], budget: &mu
         }
         ("string" | "int" | "uint" | "double" | "bool" | "dyn" | "timestamp" | "duration", [value]) => {
             budget.pay(weight(value) * 6)?;
-            convert(name, value).map_or_else(|| because(format!("this {} is no {name}", kind(value))), Ok)?
+            convert(name, value)
+                .map_or_else(|| because(format!("cannot convert {} to {name}", kind(value))), Ok)?
         }
         (_, [Value::String(text), rest @ ..]) => match of_text(name, text, rest, budget)? {
             Some(value) => value,
@@ -262,7 +263,7 @@ fn reckon(name: &str, left: &Number, right: &Number) -> Made {
         })
     };
     result.map_or_else(
-        || because("a number is too large, or divided by zero"),
+        || because("numeric overflow or division by zero"),
         |it| Ok(it.into()),
     )
 }

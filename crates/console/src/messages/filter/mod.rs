@@ -30,7 +30,7 @@ impl Filter {
     /// What is empty asks nothing. A mistake is refused with its line and column.
     pub async fn new(key: &str, text: &str, expression: &str) -> Result<Filter, Refusal> {
         if [key, text, expression].iter().any(|it| it.len() > LENGTH) {
-            let message = format!("a filter has {LENGTH} bytes at most; shorten it");
+            let message = format!("the filter exceeds the limit of {LENGTH} bytes");
             return Err(Refusal::bad_request(message));
         }
         let mut program = None;

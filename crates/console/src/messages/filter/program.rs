@@ -51,7 +51,7 @@ impl Program {
                 let what = error.msg.trim_start_matches("Syntax error: ");
                 let what = what.split(" expecting {").next().unwrap_or(what);
                 let what = if what.contains("Recursion limit") {
-                    "this is too deep; write it more simply"
+                    "expression is nested too deeply; simplify it"
                 } else {
                     what
                 };
@@ -61,7 +61,7 @@ impl Program {
                     error.pos.1.max(1)
                 )
             }
-            None => placed(source, 0, "this is no expression"),
+            None => placed(source, 0, "invalid expression"),
         })?;
         let mut check = Check {
             names: VARIABLES.iter().chain(&TYPES).copied().collect(),
@@ -107,13 +107,13 @@ fn measure(source: &str) -> Result<(), (usize, String)> {
         if depth.max(signs) > NESTING {
             return Err((
                 at,
-                format!("this is nested more than {NESTING} deep; write it more simply"),
+                format!("nesting exceeds the limit of {NESTING} levels; simplify the expression"),
             ));
         }
         if openings > OPENINGS {
             return Err((
                 at,
-                format!("there are more than {OPENINGS} brackets; write it more simply"),
+                format!("more than {OPENINGS} brackets; simplify the expression"),
             ));
         }
     }
@@ -131,14 +131,14 @@ impl<'a> Check<'a> {
     fn node(&mut self, node: &'a IdedExpr, depth: usize) -> Result<(), (u64, String)> {
         let mistake = |what: String| Err((node.id, what));
         if depth > DEPTH {
-            return mistake("this chain is too long; write it more simply".to_owned());
+            return mistake("expression chain is too long; simplify it".to_owned());
         }
         let known = self.names.len();
         let children: Vec<&IdedExpr> = match &node.expr {
             Expr::Ident(name) if !self.names.contains(&name.as_str()) => {
                 let known = VARIABLES.join(", ");
                 return mistake(format!(
-                    "`{name}` is unknown; there are {known}, and a text needs quotes"
+                    "unknown variable `{name}`; expected one of {known}, or a quoted string"
                 ));
             }
             Expr::Ident(_) | Expr::Literal(_) => Vec::new(),
@@ -161,7 +161,7 @@ impl<'a> Check<'a> {
                 vec![&it.accu_init, &it.loop_cond, &it.loop_step, &it.result]
             }
             Expr::Struct(_) | Expr::Unspecified => {
-                return mistake("messages cannot be made here; write a map".to_owned());
+                return mistake("message literals are unsupported; use a map".to_owned());
             }
         };
         children
@@ -180,18 +180,18 @@ impl<'a> Check<'a> {
         {
             let known = NAMES.join(", ");
             return Err(format!(
-                "there is no function `{name}`; there are has, exists, all, exists_one, filter, map, {known}"
+                "unknown function `{name}`; available: has, exists, all, exists_one, filter, map, {known}"
             ));
         }
         if name != "matches" {
             return Ok(());
         }
         let Some(Expr::Literal(LiteralValue::String(text))) = call.args.last().map(|it| &it.expr) else {
-            return Err("`matches` takes a pattern that is written out in quotes".to_owned());
+            return Err("`matches` requires a string literal as its pattern".to_owned());
         };
         if self.patterns.len() >= PATTERNS {
             return Err(format!(
-                "a filter has {PATTERNS} patterns at most; join them with `|`"
+                "the filter exceeds the limit of {PATTERNS} patterns; join them with `|`"
             ));
         }
         if text.contains("(?") {
@@ -202,7 +202,8 @@ impl<'a> Check<'a> {
         }
         if self.classes > CLASSES {
             return Err(format!(
-                "patterns with flags have {CLASSES} classes at most; take lowerAscii() for (?i)"
+                "patterns with flags are limited to {CLASSES} character classes; \
+                 use lowerAscii() instead of (?i)"
             ));
         }
         self.patterns
@@ -227,9 +228,9 @@ fn compile(text: &str) -> Result<(Regex, usize), String> {
                 .last()
                 .unwrap_or_default()
                 .trim_start_matches("error: ");
-            format!("this pattern is wrong: {what}")
+            format!("invalid pattern: {what}")
         }
-        _ => "this pattern is too large; repeat less, or write [a-z0-9] for \\w".to_owned(),
+        _ => "pattern is too large; use fewer repetitions, or [a-z0-9] instead of \\w".to_owned(),
     })?;
     let fits = |bytes: &usize| {
         let mut ascii = regex::bytes::RegexBuilder::new(text);

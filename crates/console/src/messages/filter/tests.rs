@@ -62,7 +62,7 @@ fn expressions_mean_what_they_mean_in_cel() {
     }
     assert_eq!(
         outcome("value.nothing == 1"),
-        Err("there is no field `nothing`".to_owned())
+        Err("no such field `nothing`".to_owned())
     );
     assert!(outcome("1 / 0 == 1").is_err() && outcome("offset").is_err());
 }
@@ -71,10 +71,10 @@ fn expressions_mean_what_they_mean_in_cel() {
 fn a_mistake_is_told_with_its_place() {
     for (expression, wanted) in [
         ("offset > > 1", "line 1, column 10: "),
-        ("offset > 1 &&\n  valeu.a", "line 2, column 3: `valeu` is unknown"),
-        ("key.shout()", "there is no function `shout`"),
-        ("key.matches('(')", "this pattern is wrong"),
-        ("key.matches(key)", "written out in quotes"),
+        ("offset > 1 &&\n  valeu.a", "line 2, column 3: unknown variable `valeu`"),
+        ("key.shout()", "unknown function `shout`"),
+        ("key.matches('(')", "invalid pattern"),
+        ("key.matches(key)", "requires a string literal"),
     ] {
         let told = outcome(expression).unwrap_err();
         assert!(

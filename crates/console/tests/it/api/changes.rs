@@ -51,7 +51,7 @@ async fn a_topic_is_cloned_grown_emptied_and_deleted_as_planned() {
         &served,
         "/api/plan",
         json!({ "kind": "empty_topic", "topic": "t", "partitions": [0] }),
-        "empty all",
+        "purge all",
     )
     .await;
     let emptying = plan(&served, json!({ "kind": "empty_topic", "topic": "t" })).await;
@@ -76,8 +76,8 @@ async fn a_topic_is_cloned_grown_emptied_and_deleted_as_planned() {
     seen(&served, "/api/topics", "/topics", json!([])).await;
     create(&served, "t", json!({})).await;
     create(&served, "u", json!({})).await;
-    refused(&served, "/api/apply", deleted["change"].clone(), "made anew").await;
-    refused(&served, "/api/apply", emptying["change"].clone(), "made anew").await;
+    refused(&served, "/api/apply", deleted["change"].clone(), "re-created").await;
+    refused(&served, "/api/apply", emptying["change"].clone(), "re-created").await;
 }
 
 #[tokio::test]
@@ -127,7 +127,7 @@ async fn a_group_goes_where_its_plan_said() {
     let page = seen(&served, "/api/transactions", "/transactions/0/open", json!(true)).await;
     assert_eq!((&page["hanging"], &page["left_out"]), (&json!([]), &json!([])));
     let abort = json!({ "kind": "abort_hanging", "topic": "t", "partition": 0, "start_offset": 7 });
-    refused(&served, "/api/apply", abort, "does not hang").await;
+    refused(&served, "/api/apply", abort, "not hanging").await;
     change(&served, json!({ "kind": "end_transaction", "id": "x" })).await;
     seen(&served, "/api/transactions", "/transactions/0/open", json!(false)).await;
 }
@@ -148,7 +148,7 @@ async fn settings_users_and_quotas_are_changed_and_no_secret_comes_back() {
         &served,
         "/api/plan",
         set("topic", "t", json!({ "retention": null })),
-        "no setting",
+        "unknown configuration key",
     )
     .await;
     assert_eq!(
@@ -163,7 +163,7 @@ async fn settings_users_and_quotas_are_changed_and_no_secret_comes_back() {
     )
     .await;
     let unset = change(&served, set("topic", "t", json!({ "retention.ms": null }))).await;
-    assert_eq!(unset["steps"][0]["after"], "604800000 (built in)");
+    assert_eq!(unset["steps"][0]["after"], "604800000 (default)");
     seen(
         &served,
         "/api/topic?name=t",
@@ -184,7 +184,7 @@ async fn settings_users_and_quotas_are_changed_and_no_secret_comes_back() {
     .await;
     for plan in [&secret, &user] {
         assert!(!plan.to_string().contains("hunter2"), "{plan}");
-        refused(&served, "/api/apply", plan["change"].clone(), "in again").await;
+        refused(&served, "/api/apply", plan["change"].clone(), "to the change").await;
     }
     user["change"]["password"] = json!("hunter2");
     apply(&served, &user).await;
@@ -221,7 +221,7 @@ async fn schemas_are_changed_by_plans_alone() {
             .contains("/subjects/a%2Fb/versions -H"),
         "{first}"
     );
-    refused(&served, "/api/plan", register(r#""string""#), "does not fit").await;
+    refused(&served, "/api/plan", register(r#""string""#), "incompatible").await;
     refused(
         &served,
         "/api/registry/subjects/a%2Fb/versions",

@@ -129,12 +129,12 @@ async fn groups_are_shown_by_their_kind_and_moved_only_without_members() {
             moving["warnings"].to_string().contains("has 1 member"),
             "{moving}"
         );
-        refused(&served, "/api/apply", moving["change"].clone(), "has members").await;
+        refused(&served, "/api/apply", moving["change"].clone(), "has active members").await;
         refused(
             &served,
             "/api/plan",
             json!({ "kind": "delete_groups", "groups": [kind] }),
-            "has members",
+            "has active members",
         )
         .await;
         consumer.close().await.unwrap();
@@ -174,7 +174,7 @@ async fn a_move_is_shown_with_its_throttle_and_how_far_the_new_copy_is_and_can_b
     let page = seen(&served, "/api/topic?name=t", "/topic/partitions/0/end", json!(6)).await;
     let from = page["topic"]["partitions"][0]["leader"].as_i64().unwrap();
     let to = |replicas: Value| json!({ "kind": "move_replicas", "moves": [{ "topic": "t", "partition": 0, "replicas": replicas }] });
-    refused(&served, "/api/plan", to(json!([1, 9])), "some of the brokers 1,2").await;
+    refused(&served, "/api/plan", to(json!([1, 9])), "broker ids from 1,2").await;
     let mut slowly = to(json!([3 - from, from]));
     slowly["throttle"] = json!(1);
     change(&served, slowly).await;

@@ -120,7 +120,7 @@ async fn what_is_masked_is_copied_only_under_the_same_masks_and_stars_are_never_
         scene
             .refused("pay/produce", edit(&edited, "plain"))
             .await
-            .contains("no such header")
+            .contains("header not found")
     );
     assert!(
         scene
@@ -129,10 +129,10 @@ async fn what_is_masked_is_copied_only_under_the_same_masks_and_stars_are_never_
                 edit(&edited.replace("number", "moved"), "Authorization")
             )
             .await
-            .contains("stars")
+            .contains("placeholder")
     );
     let bare = json!({"records": [{"value": {"encoding": "json", "text": edited}}]});
-    assert!(scene.refused("pay/produce", bare).await.contains("stars"));
+    assert!(scene.refused("pay/produce", bare).await.contains("placeholder"));
     assert!(
         !scene
             .ask("pay-2/produce/plan", edit(&edited, "Authorization"))

@@ -90,13 +90,13 @@ async fn a_page_begins_where_it_is_asked_to_and_nonsense_is_refused() {
         scene
             .refused("t", json!({"partitions": "0-2000000000"}))
             .await
-            .contains("no partition 4")
+            .contains("partition 4 does not exist")
     );
     assert!(
         scene
             .refused("t", json!({"cursor": "0:5-1"}))
             .await
-            .contains("no cursor")
+            .contains("invalid cursor")
     );
     assert!(
         scene

@@ -109,7 +109,7 @@ async fn no_way_reads_or_writes_what_the_user_may_not() {
         scene
             .refused("dead/produce", json!({"records": [{}]}))
             .await
-            .contains("may not write")
+            .contains("requires Write")
     );
     for copying in [json!({}), json!({"target": "open"})] {
         let plan = scene.ask("dead/copy/plan", copying).await;

@@ -45,7 +45,7 @@ async fn what_is_typed_is_written_as_planned_or_not_at_all() {
         scene
             .refused("t/produce", json!({"records": records}))
             .await
-            .starts_with("record 2: value: it is no JSON")
+            .starts_with("record 2: value: invalid JSON")
     );
     assert!(
         scene

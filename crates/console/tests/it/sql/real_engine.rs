@@ -73,7 +73,7 @@ async fn real_engine_sees_nothing_that_is_masked_or_forbidden() {
     assert_eq!(scene.rows(guess).await, json!([[0]]));
     let ann = scene.root.as_user("ann", "p");
     for sql in ["select count(*) from pay", "describe pay", "select * from absent"] {
-        run(&ann, sql).await.assert_refused(403, "cannot be read");
+        run(&ann, sql).await.assert_refused(403, "cannot read topic");
     }
 }
 

@@ -90,7 +90,7 @@ async fn records_come_decoded_masked_and_only_to_who_may_read_them() {
         "read('pay', contents=False)",
         "read('none')",
     ] {
-        run(&ann, script).await.assert_refused(403, "cannot be read");
+        run(&ann, script).await.assert_refused(403, "cannot read topic");
     }
     run(&scene.root.as_user("ann", "wrong"), "")
         .await
@@ -99,7 +99,7 @@ async fn records_come_decoded_masked_and_only_to_who_may_read_them() {
     scene
         .run("read('/etc/passwd')")
         .await
-        .assert_refused(400, "name of a topic");
+        .assert_refused(400, "invalid topic name");
 }
 
 #[tokio::test]
@@ -232,7 +232,7 @@ async fn results_and_whatever_the_engine_does_are_bounded() {
         ("while True: sys.stdout.write('x' * 65536)", 400, "too large"),
         ("print('[' * 100000)", 502, "version"),
         ("ask({'next': 3})", 502, "version"),
-        ("for n in range(17): begin('empty', scan=n)", 400, "16 readings"),
+        ("for n in range(17): begin('empty', scan=n)", 400, "16 concurrent"),
         ("while True: ask({'sample': 'empty'})", 400, "32 topics"),
         (&"#".repeat(70_000), 400, "64 KiB"),
     ] {
