@@ -33,13 +33,13 @@ impl From<&Rule> for Acl {
 impl Acl {
     /// The rule that its words say.
     pub fn rule(&self) -> Result<Rule, ClientError> {
-        let no = |text: &str, what: &str| refusal(format!("`{text}` is no {what}"));
+        let no = |text: &str, what: &str| refusal(format!("`{text}` is not a valid {what}"));
         Ok(Rule {
             resource_type: ResourceType::from_name(&self.resource)
-                .ok_or_else(|| no(&self.resource, "kind of resource, such as topic"))?,
+                .ok_or_else(|| no(&self.resource, "resource type, such as topic"))?,
             resource_name: self.name.as_str().into(),
             pattern_type: PatternType::from_name(&self.pattern)
-                .ok_or_else(|| no(&self.pattern, "pattern; expected literal or prefixed"))?,
+                .ok_or_else(|| no(&self.pattern, "pattern type; expected literal or prefixed"))?,
             principal: self.principal.as_str().into(),
             host: self.host.as_str().into(),
             operation: Operation::from_name(&self.operation)

@@ -28,7 +28,7 @@ pub(crate) async fn in_time<T>(
     asking: impl Future<Output = Result<T, ClientError>>,
 ) -> Result<T, ClientError> {
     let late = || ClientError::TimedOut {
-        what: "asking the cluster".into(),
+        what: "request to the cluster".into(),
         after: PART,
     };
     tokio::time::timeout(PART, asking)

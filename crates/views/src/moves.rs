@@ -193,7 +193,7 @@ pub(crate) async fn seen(
         it.bytes += bytes(log.bytes);
         it.copied += bytes(copy.bytes.min(log.bytes));
         if dir.usable_bytes.is_some_and(|free| free < log.bytes - copy.bytes) {
-            it.obstacle = Some(format!("{} of broker {broker} has too little room", dir.path));
+            it.obstacle = Some(format!("not enough disk space in {} on broker {broker}", dir.path));
         }
         let to = dir.path.clone();
         it.dirs.push(DirMove { broker, from, to });
@@ -237,7 +237,7 @@ impl Sight<'_> {
     fn obstacle(&self, moving: &Reassignment) -> Option<String> {
         if self.state.leader.is_none() {
             return Some(format!(
-                "no broker leads it, so there is nothing to copy from; start one of {}",
+                "the partition has no leader to replicate from; start one of brokers {}",
                 ids(&moving.origin())
             ));
         }
@@ -250,7 +250,7 @@ impl Sight<'_> {
         let (new, all) = (behind(moving.adding.clone()), behind(moving.target()));
         if new.is_empty() && !all.is_empty() {
             return Some(format!(
-                "too few would be in sync afterwards; it waits for the copy on broker {} to catch up",
+                "the new ISR would be too small; waiting for the replica on broker {} to catch up",
                 ids(&all)
             ));
         }
@@ -261,24 +261,24 @@ impl Sight<'_> {
     fn trouble_of(&self, broker: i32) -> Option<String> {
         if !self.serving.contains(&broker) {
             return Some(format!(
-                "broker {broker} is not there; start it, or move the partition elsewhere"
+                "broker {broker} is offline; start it, or reassign the partition to another broker"
             ));
         }
         let Some(dirs) = self.disks.0.get(&broker) else {
-            return Some(format!("broker {broker} does not answer"));
+            return Some(format!("broker {broker} is not responding"));
         };
         let Some((dir, _)) = self.disks.current(broker, self.partition) else {
             return Some(match dirs.iter().find(|dir| dir.error.is_some()) {
                 Some(dir) => format!(
-                    "broker {broker} has made no copy, and its {} has failed",
+                    "broker {broker} has not created the replica, and its log directory {} has failed",
                     dir.path
                 ),
-                None => format!("broker {broker} has not made its copy yet; its log says why if that lasts"),
+                None => format!("broker {broker} has not created the replica yet; check its log"),
             });
         };
         let free = bytes(dir.usable_bytes?);
         (free < self.whole().saturating_sub(self.size_on(broker)))
-            .then(|| format!("{} of broker {broker} has only {} free", dir.path, size(free)))
+            .then(|| format!("{} on broker {broker} has only {} free", dir.path, size(free)))
     }
 }
 
@@ -310,7 +310,7 @@ pub async fn throttles(
     let of = |broker: i32| async move {
         let resource = ConfigResource::Broker(broker);
         let late = |_| ClientError::TimedOut {
-            what: format!("asking broker {broker}").into(),
+            what: format!("request to broker {broker}").into(),
             after: MOMENT,
         };
         let entries = timeout(MOMENT, settings::entries(client, &resource, ConfigDetail::Values))
@@ -393,12 +393,12 @@ mod tests {
         for (found, words) in [
             (
                 sighted(&[1, 2], &all, dir(Some(40), 59)),
-                "/d of broker 3 has only 59 B free",
+                "/d on broker 3 has only 59 B free",
             ),
-            (sighted(&[1, 2], &[1, 2], dir(None, 0)), "broker 3 is not there"),
-            (sighted(&[1, 2], &all, dir(None, 0)), "has not made its copy yet"),
-            (sighted(&[], &all, dir(None, 0)), "start one of 2,1"),
-            (sighted(&[1, 3], &all, dir(Some(100), 0)), "the copy on broker 2"),
+            (sighted(&[1, 2], &[1, 2], dir(None, 0)), "broker 3 is offline"),
+            (sighted(&[1, 2], &all, dir(None, 0)), "not created the replica yet"),
+            (sighted(&[], &all, dir(None, 0)), "start one of brokers 2,1"),
+            (sighted(&[1, 3], &all, dir(Some(100), 0)), "the replica on broker 2"),
         ] {
             assert!(found.1.contains(words), "{words}: {found:?}");
         }

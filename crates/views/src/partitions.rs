@@ -159,7 +159,7 @@ impl Scope {
         let index = |text: &str| {
             text.trim()
                 .parse()
-                .map_err(|_| format!("`{text}` is no partition"))
+                .map_err(|_| format!("invalid partition number `{text}`"))
         };
         let scope = |text: &String| {
             let (topic, only) = match text.split_once(':') {

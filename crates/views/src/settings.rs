@@ -16,7 +16,7 @@ impl Owner {
             OwnerKind::Cluster => ConfigResource::AllBrokers,
             OwnerKind::Broker => ConfigResource::Broker(
                 name.parse()
-                    .map_err(|_| refusal("a broker is named by its node.id"))?,
+                    .map_err(|_| refusal("invalid broker id: expected a number"))?,
             ),
         })
     }
@@ -33,7 +33,7 @@ pub async fn entries(
         .describe_configs(std::slice::from_ref(resource), detail)
         .await?
     {
-        entries.extend(outcome.map_err(|error| about(format!("settings of {resource}"), error))?);
+        entries.extend(outcome.map_err(|error| about(format!("configuration of {resource}"), error))?);
     }
     Ok(entries)
 }

@@ -87,7 +87,7 @@ pub async fn names(client: &Client) -> Result<TopicNames, ClientError> {
 /// One topic, which must be there.
 pub(crate) async fn one(client: &Client, name: &str) -> Result<TopicDescription, ClientError> {
     let found = describe(client, &[name.to_owned()], PAGE).await?.pop();
-    found.ok_or_else(|| refusal(format!("the broker says nothing of topic {name}")))
+    found.ok_or_else(|| refusal(format!("the broker returned no metadata for topic {name}")))
 }
 
 /// The names of a topic's partitions.
@@ -212,7 +212,7 @@ pub async fn page(client: &Client, name: &str) -> Result<TopicPage, ClientError>
     let mut left_out = Vec::new();
     let configs = configs.and_then(|all| match all.is_empty() {
         true => Err(refusal(
-            "the topic's settings are denied; they take the right describe-configs",
+            "not authorized: requires DescribeConfigs on the topic",
         )),
         false => Ok(all),
     });

@@ -112,7 +112,7 @@ pub async fn hanging_at(
 ) -> Result<ActiveProducer, ClientError> {
     let absent = || {
         refusal(format!(
-            "no open transaction begins at offset {offset} of {partition}"
+            "no open transaction starts at offset {offset} of {partition}"
         ))
     };
     let producer = open_at(client, partition, offset).await?.ok_or_else(absent)?;
@@ -120,8 +120,8 @@ pub async fn hanging_at(
     if let Some(known) = known.iter().find(|known| producer.is_in(known)) {
         let id = known.id.replace(char::is_control, "\u{fffd}");
         return Err(refusal(format!(
-            "that transaction does not hang, and would be torn by an abort in one partition; `gracchus txn abort {id}` \
-             aborts it whole"
+            "the transaction is not hanging, and aborting it in one partition would break atomicity; \
+             use `gracchus txn abort {id}` to abort it in all partitions"
         )));
     }
     // It may have ended while its coordinator was asked, and a marker would hit the next.

@@ -35,12 +35,12 @@ pub async fn aside<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static)
     let (tell, told) = tokio::sync::oneshot::channel();
     begin(Box::new(move || drop(tell.send(work())))).await?;
     told.await
-        .map_err(|_| Refusal::internal("the request has met a fault; the log says where"))
+        .map_err(|_| Refusal::internal("internal error; see the server log"))
 }
 
 async fn begin(work: Box<dyn FnOnce() + Send>) -> Result<(), Refusal> {
     let (Ok(pool), Ok(turn)) = (&*POOL, TURNS.acquire().await) else {
-        return Err(Refusal::unavailable("no thread can be had; try again later"));
+        return Err(Refusal::unavailable("no worker thread is available; retry later"));
     };
     pool.spawn_blocking(move || {
         let _turn = turn;

@@ -35,7 +35,7 @@ pub(crate) struct Share {
 }
 
 pub(crate) fn too_large() -> Refusal {
-    let message = format!("a request may have {} MiB; send less at once", BODY_MAX >> 20);
+    let message = format!("the request body exceeds the limit of {} MiB", BODY_MAX >> 20);
     Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, message)
 }
 
@@ -59,7 +59,7 @@ impl Share {
             Err(too_large())
         } else if counted > 0 && all > ALL_MAX {
             Err(Refusal::unavailable(
-                "too many large requests are under way; try again later",
+                "too many large requests in progress; retry later",
             ))
         } else {
             self.charge(counted)
@@ -115,12 +115,12 @@ impl Bounded {
                     .as_mut()
                     .poll(context)
             );
-            let message = "the body of the request takes too long";
+            let message = "timed out reading the request body";
             return Poll::Ready(Err(Refusal::new(StatusCode::REQUEST_TIMEOUT, message)));
         };
         self.pause = None;
         let frame = frame.transpose();
-        let frame = frame.map_err(|_| Refusal::bad_request("the body of the request breaks off"))?;
+        let frame = frame.map_err(|_| Refusal::bad_request("incomplete request body"))?;
         self.share
             .add(frame.as_ref().and_then(Frame::data_ref).map_or(0, Bytes::len))?;
         Poll::Ready(Ok(frame))

@@ -18,7 +18,7 @@ pub fn certificate_in(file: PathBuf) -> Result<Certificate, String> {
         if std::mem::replace(&mut held.0, now) != now {
             match read(&file) {
                 Ok(renewed) => held.1 = renewed,
-                Err(why) => tracing::error!("the certificate of https is not replaced: {why}"),
+                Err(why) => tracing::error!("cannot reload HTTPS certificate; keeping the old one: {why}"),
             }
         }
         held.1.clone()

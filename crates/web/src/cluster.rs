@@ -211,7 +211,7 @@ impl Cluster {
             Callers::Sasl(callers, mechanisms) => (callers, mechanisms),
         };
         let (name, secret) = match credentials {
-            Credentials::None => return Err(Refusal::unauthorized("sign in first")),
+            Credentials::None => return Err(Refusal::unauthorized("authentication required")),
             Credentials::Password { user, password } => (Some(&**user), password),
             Credentials::Token(token) => (None, token),
         };
@@ -287,7 +287,7 @@ impl Cluster {
 
 pub(crate) fn random() -> Result<[u8; 32], Refusal> {
     let mut bytes = [0; 32];
-    getrandom::fill(&mut bytes).map_err(|_| Refusal::internal("the system gives no random numbers"))?;
+    getrandom::fill(&mut bytes).map_err(|_| Refusal::internal("the system random number generator failed"))?;
     Ok(bytes)
 }
 

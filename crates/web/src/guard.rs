@@ -45,7 +45,7 @@ pub fn has_tls(request: &Parts) -> bool {
 
 impl Arrival {
     pub(crate) fn of(parts: &Parts) -> Result<&Arrival, Refusal> {
-        let missing = || Refusal::internal("this router is not behind a server");
+        let missing = || Refusal::internal("internal error: missing connection information");
         parts.extensions.get().ok_or_else(missing)
     }
 
@@ -64,7 +64,7 @@ impl Arrival {
         // Who signs in has a secret which a page that borrowed this address has not.
         if !self.cluster.needs_sign_in() && host.is_some_and(|host| !self.is_own(host)) {
             return Err(Refusal::forbidden(
-                "this server does not go by the name in the header Host; add that name to web.hosts",
+                "the Host header is not allowed; add the host name to web.hosts",
             ));
         }
         let is_here = |address: &str| {
@@ -95,7 +95,7 @@ impl Arrival {
         match is_from_here || is_link {
             true => Ok(()),
             false => Err(Refusal::forbidden(
-                "requests from pages of other sites are not served",
+                "cross-site requests are not allowed",
             )),
         }
     }

@@ -48,7 +48,7 @@ impl Guesses {
         match self.forgiven.get(&self.hasher.hash_one(who)) {
             Some(at) if *at > now + pause * (free - 1) => Err(Refusal::new(
                 StatusCode::TOO_MANY_REQUESTS,
-                "too many sign-ins have failed; wait a few seconds",
+                "too many failed authentication attempts; retry in a few seconds",
             )),
             _ => Ok(()),
         }

@@ -65,7 +65,7 @@ struct State {
 }
 
 pub(crate) fn not_taken() -> Refusal {
-    Refusal::unauthorized("the cluster does not take these credentials")
+    Refusal::unauthorized("authentication failed: invalid credentials")
 }
 
 impl Login {
@@ -120,7 +120,7 @@ impl Login {
         };
         let fits = |text: &str| (1..=PASSWORD_MAX).contains(&text.len()) && !text.contains('\0');
         let login = match credentials {
-            Credentials::None => return Err(Refusal::unauthorized("sign in first")),
+            Credentials::None => return Err(Refusal::unauthorized("authentication required")),
             Credentials::Password { user, password } if fits(user) && fits(password) => {
                 let options = format!("username={} password={}", quoted(user), quoted(password));
                 let ways = BY_PASSWORD.into_iter().filter(is_served);
@@ -144,7 +144,7 @@ impl Login {
             _ => return Err(not_taken()),
         };
         match login.ways.is_empty() {
-            true => Err(Refusal::unauthorized("no password is taken here; show a token")),
+            true => Err(Refusal::unauthorized("password authentication is disabled; use a token")),
             false => Ok(login),
         }
     }
@@ -182,9 +182,9 @@ impl Login {
                 Err(ClientError::Authentication { .. }) => {}
                 Err(error) => {
                     // Addresses and files are not for who has not signed in.
-                    tracing::warn!("a sign-in over HTTP cannot be checked: {error}");
+                    tracing::warn!("cannot verify the credentials of an HTTP request: {error}");
                     return Err(Refusal::unavailable(
-                        "the cluster does not answer; try again later",
+                        "the cluster is unavailable; retry later",
                     ));
                 }
             }
@@ -213,7 +213,7 @@ impl Login {
         let mut config = admitted.config().clone();
         config.client_id = service.client_id().to_owned();
         Client::new(config).unwrap_or_else(|error| {
-            tracing::warn!("{error}; going on with what was read before");
+            tracing::warn!("cannot create a client for an HTTP user; reusing the existing one: {error}");
             admitted.clone()
         })
     }

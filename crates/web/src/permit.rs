@@ -40,7 +40,7 @@ impl Costly {
     /// For one user, in all, and its name.
     fn bounds(self) -> (usize, usize, &'static str) {
         match self {
-            Costly::Stream => (16, 64, "streams"),
+            Costly::Stream => (16, 64, "event streams"),
             Costly::Scan => (8, 16, "searches"),
             Costly::Consumer => (64, 256, "consumers"),
             Costly::Query => (2, 4, "queries"),
@@ -61,11 +61,11 @@ impl Counted {
         Some(match self {
             _ if own < each && together < all => return None,
             Counted::Open(kind) if own >= each => {
-                format!("you have {each} {} open; end one of them first", kind.bounds().2)
+                format!("limit of {each} concurrent {} per user reached; close one first", kind.bounds().2)
             }
-            Counted::Open(kind) => format!("{all} {} are open here; try again later", kind.bounds().2),
-            _ if own >= each => "your requests hold too much memory; end some of them first".to_owned(),
-            _ => "too much is held in memory here; try again later".to_owned(),
+            Counted::Open(kind) => format!("server limit of {all} {} reached; retry later", kind.bounds().2),
+            _ if own >= each => "per-user memory limit reached; close some of your requests".to_owned(),
+            _ => "server memory limit for requests reached; retry later".to_owned(),
         })
     }
 }

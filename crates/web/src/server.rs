@@ -101,9 +101,9 @@ impl Settings {
             }
             _ if address.is_loopback() || self.is_insecure => return Ok(()),
             (true, true) => return Ok(()),
-            (true, false) => "a sign-in (a listener with SASL)",
+            (true, false) => "authentication (a SASL listener)",
             (false, true) => "https",
-            (false, false) => "https and a sign-in (a listener with SASL)",
+            (false, false) => "https and authentication (a SASL listener)",
         };
         Err(StartError::Exposed(address.clone(), lacks))
     }
@@ -122,18 +122,18 @@ pub struct Site {
 #[derive(Debug, thiserror::Error)]
 pub enum StartError {
     /// It is no address.
-    #[error("`{0}` is no address to serve at; write it like http://localhost:8080 or https://0.0.0.0:8443")]
+    #[error("invalid listen address `{0}`; examples: http://localhost:8080, https://0.0.0.0:8443")]
     Address(String),
     /// The port cannot be had.
-    #[error("cannot listen on {0}: {1}; choose another port, or end what has this one")]
+    #[error("cannot listen on {0}: {1}; choose another port, or stop the process that uses it")]
     Bind(Address, io::Error),
     /// `https` without a key.
-    #[error("{0} needs a certificate; set ssl.keystore.location")]
+    #[error("{0} requires a certificate; set ssl.keystore.location")]
     NoCertificate(Address),
     /// Others could reach it, and it is not secured.
     #[error(
-        "{0} can be reached from other machines, and so needs {1}; serve on localhost, or set web.insecure=true where \
-         the network or a proxy sees to that"
+        "{0} is reachable from other hosts and requires {1}; listen on localhost, or set \
+         web.insecure=true if the network or a proxy secures it"
     )]
     Exposed(Address, &'static str),
     /// The system gives no thread, or no descriptor.
@@ -243,7 +243,7 @@ fn run(
 /// Each is asked for what those before it have no route for.
 fn joined(mut services: Vec<(Service, Router)>) -> Router {
     services.sort_by_key(|(service, _)| *service);
-    let mut rest = Router::new().fallback(async || Refusal::not_found("nothing is served at this path"));
+    let mut rest = Router::new().fallback(async || Refusal::not_found("path not found"));
     for (service, router) in services.into_iter().rev() {
         rest = router.layer(Extension(service)).fallback_service(rest);
         if service == Service::Console {
@@ -270,7 +270,7 @@ async fn accept(shared: Arc<Shared>, listener: TcpListener, address: Address, ro
         };
         let peer = peer.ip();
         let Some(seat) = shared.seats.take(party(peer)) else {
-            tracing::debug!(%peer, "too many connections for HTTP");
+            tracing::debug!(%peer, "HTTP connection rejected: too many connections");
             continue;
         };
         let arrival = Arrival {
@@ -320,7 +320,7 @@ async fn converse(shared: Arc<Shared>, socket: TcpStream, arrival: Arrival, rout
         .max_buf_size(BUFFER_MAX)
         .serve_connection(TokioIo::new(stream), service);
     if let Err(error) = served.await {
-        tracing::debug!(peer = %arrival.peer, %error, "a connection for HTTP has ended");
+        tracing::debug!(peer = %arrival.peer, %error, "HTTP connection closed with an error");
     }
 }
 

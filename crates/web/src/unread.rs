@@ -62,7 +62,7 @@ pub(crate) async fn counted(
     }
     let (head, body) = response.into_parts();
     let Ok(bytes) = to_bytes(body, usize::MAX).await else {
-        return Refusal::internal("the answer breaks off").into_response();
+        return Refusal::internal("incomplete response body").into_response();
     };
     let name = user.map_or("ANONYMOUS", User::name);
     match cluster.inner.permits.take(Counted::Held, name, bytes.len()) {

@@ -25,7 +25,7 @@ pub(super) async fn check_right(client: &Client, needed: Operation) -> Result<()
     match allowed.is_empty() || allowed.contains(&needed) {
         true => Ok(()),
         false => Err(about(
-            format!("this takes the right {} on the cluster", word(needed.name())),
+            format!("requires the {} operation on the cluster", word(needed.name())),
             ErrorCode::ClusterAuthorizationFailed.into(),
         )),
     }
@@ -38,7 +38,7 @@ fn mechanisms(all: &[CredentialDescription]) -> Option<String> {
 
 pub(super) async fn plan_user(client: &Client, user: &str) -> Planned {
     if user.is_empty() || user.starts_with("User:") {
-        return Err(refusal("a user has a name, without `User:`"));
+        return Err(refusal("a user name is required, without the `User:` prefix"));
     }
     let before = mechanisms(&credentials_of(client, user).await?);
     check_right(client, Operation::Alter).await?;
@@ -46,7 +46,7 @@ pub(super) async fn plan_user(client: &Client, user: &str) -> Planned {
         Some(_) => (
             "Set the password of",
             "user set-password",
-            "the same, with the new password",
+            "same mechanisms, new password",
         ),
         None => ("Create", "user add", "SCRAM-SHA-256, SCRAM-SHA-512"),
     };
@@ -59,7 +59,7 @@ pub(super) async fn plan_user(client: &Client, user: &str) -> Planned {
     if before.is_some() {
         plan.is_destructive = true;
         plan.warnings
-            .push("clients with the old password cannot log in again".to_owned());
+            .push("clients that use the old password will fail to authenticate".to_owned());
     }
     plan.step(format!("user {user}"), before, Some(after.to_owned()));
     Ok(plan)
@@ -69,7 +69,7 @@ pub(super) async fn plan_user(client: &Client, user: &str) -> Planned {
 pub(super) async fn set_user(client: &Client, user: &str, password: &Password) -> Done {
     if !(1..=PASSWORD_BYTES_MAX).contains(&password.0.len()) {
         return Err(refusal(format!(
-            "a password has 1 to {PASSWORD_BYTES_MAX} bytes; a plan leaves it out, so put it in again"
+            "password must be 1 to {PASSWORD_BYTES_MAX} bytes; plans omit it, so add it to the change"
         )));
     }
     let before = credentials_of(client, user).await?;
@@ -120,7 +120,7 @@ pub(super) async fn plan_delete_users(client: &Client, users: &[String]) -> Plan
     check_right(client, Operation::Alter).await?;
     plan.is_destructive = true;
     plan.warnings
-        .push("their ACLs, tokens and open connections stay".to_owned());
+        .push("existing ACLs, delegation tokens and open connections are not removed".to_owned());
     Ok(plan)
 }
 
@@ -155,24 +155,24 @@ fn check_rule(rule: &Rule) -> Result<(), ClientError> {
             .is_some_and(|(kind, name)| !kind.is_empty() && !name.is_empty())
     };
     Err(refusal(if !is_typed(&rule.principal) {
-        "a principal is written with its type, as User:alice".to_owned()
+        "principal must include its type, such as User:alice".to_owned()
     } else if rule.operation != Operation::All && !kind.operations().contains(&rule.operation) {
         format!(
-            "{} is nothing that is done to a {}",
+            "operation {} does not apply to resource type {}",
             word(rule.operation.name()),
             word(kind.name())
         )
     } else if Host::of(&rule.host) == Host::Nowhere {
         format!(
-            "`{}` is no address and no network; names are not looked up, and `*` is any",
+            "invalid host `{}`: expected an IP address, a CIDR range or `*`; host names are not resolved",
             rule.host
         )
     } else if kind == ResourceType::Cluster && (name != CLUSTER_NAME || is_prefix) {
-        format!("the cluster is called {CLUSTER_NAME}, literally")
+        format!("the cluster resource must be the literal name {CLUSTER_NAME}")
     } else if kind == ResourceType::User && name != WILDCARD && !is_typed(name) {
-        "a user is written with its type, as User:alice".to_owned()
+        "a user resource must include the principal type, such as User:alice".to_owned()
     } else if name.is_empty() || (is_prefix && name.ends_with(WILDCARD)) {
-        "name a resource, or all by a literal `*`; in a prefix a star is a letter like any other".to_owned()
+        "specify a resource name, or a literal `*` for all; `*` is not a wildcard in a prefix".to_owned()
     } else {
         return Ok(());
     }))
@@ -204,7 +204,7 @@ fn line_of(command: &'static str, rule: &Rule) -> Line {
 fn in_words(rule: &Rule) -> (String, Option<String>) {
     let it = Acl::from(rule);
     let prefix = if rule.pattern_type == PatternType::Prefixed {
-        " and all that begin so"
+        " (prefixed)"
     } else {
         ""
     };
@@ -232,7 +232,7 @@ pub(super) async fn plan_create_acls(client: &Client, acls: &[Acl]) -> Planned {
         acls: rules.iter().map(Acl::from).collect(),
     };
     let mut plan = Plan::new(
-        format!("Add {}", counted(rules.len(), "rule")),
+        format!("Add {}", counted(rules.len(), "ACL")),
         lines.join("\n"),
         change,
     );
@@ -242,13 +242,13 @@ pub(super) async fn plan_create_acls(client: &Client, acls: &[Acl]) -> Planned {
     }
     if rules.iter().any(|it| it.permission == Permission::Deny) {
         plan.warnings.push(
-            "a rule that denies wins over all that allow, also for you, unless you are a super user"
+            "a deny ACL overrides all allow ACLs, including yours, unless you are a super user"
                 .to_owned(),
         );
     }
     if rules.iter().any(|it| !it.principal.starts_with("User:")) {
         plan.warnings.push(
-            "whoever logs in to Gracchus is a User: a principal of another type is nobody here".to_owned(),
+            "all authenticated principals have type User; an ACL for another type never matches".to_owned(),
         );
     }
     Ok(plan)
@@ -258,14 +258,14 @@ pub(super) async fn create_acls(client: &Client, acls: &[Acl]) -> Done {
     let rules = rules(acls)?;
     rules.iter().try_for_each(check_rule)?;
     client.create_acls(&rules).await?;
-    Ok(Applied::whole(format!("added {}", counted(rules.len(), "rule"))))
+    Ok(Applied::whole(format!("added {}", counted(rules.len(), "ACL"))))
 }
 
 pub(super) async fn plan_delete_acls(client: &Client, acls: &[Acl]) -> Planned {
     let rules = rules(acls)?;
     let there = BTreeSet::from_iter(client.describe_acls(&Filter::default()).await?);
     if let Some(absent) = rules.iter().find(|it| !there.contains(it)) {
-        return Err(refusal(format!("there is no rule {absent}")));
+        return Err(refusal(format!("ACL not found: {absent}")));
     }
     check_right(client, Operation::Alter).await?;
     let lines: Vec<String> = rules
@@ -276,7 +276,7 @@ pub(super) async fn plan_delete_acls(client: &Client, acls: &[Acl]) -> Planned {
         acls: rules.iter().map(Acl::from).collect(),
     };
     let mut plan = Plan::new(
-        format!("Remove {}", counted(rules.len(), "rule")),
+        format!("Remove {}", counted(rules.len(), "ACL")),
         lines.join("\n"),
         change,
     );
@@ -286,7 +286,7 @@ pub(super) async fn plan_delete_acls(client: &Client, acls: &[Acl]) -> Planned {
     }
     if rules.iter().any(|it| it.permission == Permission::Deny) {
         plan.warnings
-            .push("without a rule that denies, somebody may do more than now".to_owned());
+            .push("removing a deny ACL may grant additional access".to_owned());
     }
     Ok(plan)
 }
@@ -296,7 +296,7 @@ pub(super) async fn delete_acls(client: &Client, acls: &[Acl]) -> Done {
     let removed = client.delete_acls(&filters).await?;
     Ok(Applied::whole(format!(
         "removed {}",
-        counted(removed.len(), "rule")
+        counted(removed.len(), "ACL")
     )))
 }
 
@@ -306,7 +306,7 @@ fn check_quota(entity: &QuotaEntity, values: &Limits) -> Result<(), ClientError>
     let kinds: Vec<&str> = entity.keys().map(String::as_str).collect();
     let known: &[&str] = match kinds[..] {
         _ if entity.values().any(|name| name.as_deref() == Some("")) => {
-            return Err(refusal("a name is empty; null is the default"));
+            return Err(refusal("empty quota entity name; use null for the default"));
         }
         ["ip"] => &["connection_creation_rate"],
         ["user"] | ["client-id"] | ["client-id", "user"] => &[
@@ -315,19 +315,19 @@ fn check_quota(entity: &QuotaEntity, values: &Limits) -> Result<(), ClientError>
             "request_percentage",
             "controller_mutation_rate",
         ],
-        _ => return Err(refusal("a quota is of a user, a client-id, both, or an ip")),
+        _ => return Err(refusal("quota entity must be user, client-id, both, or ip")),
     };
     for (name, value) in values {
         if !known.contains(&name.as_str()) {
             return Err(refusal(format!(
-                "`{name}` is no such limit; expected one of {}",
+                "invalid quota key `{name}` for this entity; expected one of {}",
                 known.join(", ")
             )));
         }
         let is_whole = name.ends_with("byte_rate") || name == "connection_creation_rate";
         if value.is_some_and(|value| value <= 0.0 || (is_whole && value.fract() != 0.0)) {
             return Err(refusal(format!(
-                "{name} takes a {}number above 0",
+                "{name} must be a positive {}number",
                 if is_whole { "whole " } else { "" }
             )));
         }
@@ -371,7 +371,7 @@ pub(super) async fn plan_quota(client: &Client, entity: &QuotaEntity, values: &L
         values: values.clone(),
     };
     let mut plan = Plan::new(
-        format!("Change the quota of {}", before.whose()),
+        format!("Update the quota for {}", before.whose()),
         lines.join("\n"),
         change,
     );
@@ -390,7 +390,7 @@ pub(super) async fn alter_quota(client: &Client, entity: &QuotaEntity, values: &
         .alter_client_quotas(entity, &Vec::from_iter(values.clone()))
         .await?;
     Ok(Applied::whole(format!(
-        "changed {}",
-        counted(values.len(), "limit")
+        "updated {}",
+        counted(values.len(), "quota value")
     )))
 }

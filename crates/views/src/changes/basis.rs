@@ -54,7 +54,7 @@ impl Basis {
         let (what, is) = values.find(|(what, is)| self.before.get(*what) != Some(*is))?;
         let was = self.before.get(what).and_then(Option::as_deref);
         let [was, is] = [was, is.as_deref()].map(|value| value.unwrap_or("none"));
-        Some(format!("{what} has changed since the plan: was {was}, is {is}"))
+        Some(format!("{what} has changed since the plan: was {was}, now {is}"))
     }
 }
 

@@ -25,14 +25,14 @@ fn target(to: &ResetTo) -> Result<(Target, Option<String>), ClientError> {
     let (target, word) = match to {
         ResetTo::Earliest => (Target::Earliest, "earliest".to_owned()),
         ResetTo::Latest => (Target::Latest, "latest".to_owned()),
-        ResetTo::Offset { offset } if *offset < 0 => return Err(refusal("offsets begin at 0")),
+        ResetTo::Offset { offset } if *offset < 0 => return Err(refusal("offset must not be negative")),
         ResetTo::Offset { offset } => (Target::Offset(*offset), offset.to_string()),
         ResetTo::Shift { by } => (Target::Shift(*by), format!("{by:+}")),
         ResetTo::Time { ms } => {
             let time = jiff::Timestamp::from_millisecond(*ms).ok().filter(|_| *ms >= 0);
             (
                 Target::Time(*ms),
-                time.ok_or_else(|| refusal("a time is told in milliseconds since 1970"))?
+                time.ok_or_else(|| refusal("invalid timestamp: expected milliseconds since the epoch"))?
                     .to_string(),
             )
         }
@@ -51,7 +51,7 @@ pub(super) async fn plan_reset(client: &Client, group: &str, topics: &[String], 
     let reset = reset::of_group(client, group, keeping, scope, &target).await?;
     if reset.offsets.is_empty() {
         return Err(refusal(format!(
-            "group {group} has no offsets to shift there; choose another place to move it to"
+            "group {group} has no committed offsets to shift in these partitions; choose another reset target"
         )));
     }
     // The offsets will be committed under the cached topic ids, which may be those of deleted topics.
@@ -91,12 +91,12 @@ pub(super) async fn plan_reset(client: &Client, group: &str, topics: &[String], 
     let mut plan = Plan::new(format!("Reset the offsets of group {group}"), command, change);
     match find(client, group).await {
         Ok((found, _)) if !found.members.is_empty() => plan.warnings.push(format!(
-            "the group has {}, and is moved only without any; stop them first",
+            "the group has {}; stop all consumers before resetting offsets",
             counted(found.members.len(), "member")
         )),
         Err(error) if error.code() == Some(model::ErrorCode::GroupIdNotFound) => {
             plan.warnings
-                .push(format!("there is no group {group}; it is made"));
+                .push(format!("group {group} does not exist and will be created"));
         }
         _ => {}
     }
@@ -118,9 +118,9 @@ fn consequences(moves: &[OffsetMove]) -> Vec<String> {
         shifts.fold(0, i64::saturating_add)
     };
     let (skipped, repeated) = (sum(|by| by.max(0)), sum(|by| by.saturating_neg().max(0)));
-    let skips = (skipped > 0).then(|| format!("the group skips up to {}", counted(skipped, "record")));
+    let skips = (skipped > 0).then(|| format!("the group will skip up to {}", counted(skipped, "record")));
     let repeats =
-        (repeated > 0).then(|| format!("the group reads up to {} again", counted(repeated, "record")));
+        (repeated > 0).then(|| format!("the group will reprocess up to {}", counted(repeated, "record")));
     skips.into_iter().chain(repeats).collect()
 }
 
@@ -137,13 +137,13 @@ pub(super) async fn reset(client: &Client, group: &str, offsets: &[Position]) ->
         .set(client, group, &offsets)
         .await?;
     Ok(Applied::whole(format!(
-        "moved group {group} in {}",
+        "reset offsets of group {group} for {}",
         counted(offsets.len(), "partition")
     )))
 }
 
 fn has_members(group: &str) -> ClientError {
-    refusal(format!("group {group} has members; stop them first"))
+    refusal(format!("group {group} has active members; stop them first"))
 }
 
 pub(super) async fn plan_delete(client: &Client, groups: &[String]) -> Planned {
@@ -168,7 +168,10 @@ pub(super) async fn plan_delete(client: &Client, groups: &[String]) -> Planned {
         if let Some(streams) = streams::find(client, group).await? {
             let left = streams::left_behind(client, &streams).await?.join(", ");
             plan.warnings.extend((!left.is_empty()).then(|| {
-                format!("the internal topics of {group} stay, and an application of that name would go on with their state: {left}")
+                format!(
+                    "the internal topics of {group} are not deleted; an application with the same \
+                     application.id would reuse their state: {left}"
+                )
             }));
         }
     }
@@ -193,7 +196,7 @@ async fn known_among(
     let scope = BTreeSet::from_iter(partitions::named(client, topics).await?);
     let (known, offsets) = keeping.offsets(client, group).await?;
     match keeping.within(known, &scope)? {
-        meant if meant.is_empty() => Err(refusal(format!("group {group} has no offsets there"))),
+        meant if meant.is_empty() => Err(refusal(format!("group {group} has no matching offsets"))),
         meant => Ok((meant, offsets)),
     }
 }
@@ -221,7 +224,7 @@ pub(super) async fn plan_forget(client: &Client, group: &str, topics: &[String])
         plan.step(partition.to_string(), Some(offset), None);
     }
     plan.warnings
-        .push("if the group reads there again, it begins where its auto.offset.reset says".to_owned());
+        .push("if the group consumes these partitions again, auto.offset.reset applies".to_owned());
     Ok(plan)
 }
 
@@ -235,7 +238,7 @@ pub(super) async fn forget(client: &Client, group: &str, topics: &[String]) -> D
     tally.end("deleted", "offset")
 }
 
-const ABORTED: &str = "readers of what is committed never get its records";
+const ABORTED: &str = "read_committed consumers will never receive the transaction's records";
 
 pub(super) async fn plan_abort(client: &Client, topic: &str, partition: i32, start_offset: i64) -> Planned {
     let key = TopicPartition::new(topic, partition);
@@ -252,7 +255,7 @@ pub(super) async fn plan_abort(client: &Client, topic: &str, partition: i32, sta
         start_offset,
     };
     let mut plan = Plan::new(
-        format!("Abort the transaction that hangs in {key}"),
+        format!("Abort the hanging transaction in {key}"),
         line.text(client),
         change,
     );
@@ -264,7 +267,7 @@ pub(super) async fn plan_abort(client: &Client, topic: &str, partition: i32, sta
     );
     plan.warnings.push(ABORTED.to_owned());
     plan.warnings
-        .push("a transaction also seems to hang to who may not describe its transactional id".to_owned());
+        .push("a live transaction appears to hang if you lack Describe on its transactional id".to_owned());
     Ok(plan)
 }
 
@@ -273,7 +276,7 @@ pub(super) async fn abort(client: &Client, topic: &str, partition: i32, offset: 
     let producer = transactions::hanging_at(client, &key, offset).await?;
     client.abort_in_partition(&key, producer.abort_marker()).await?;
     Ok(Applied::whole(format!(
-        "the transaction at offset {offset} of {key} is aborted"
+        "aborted the transaction at offset {offset} of {key}"
     )))
 }
 
@@ -281,7 +284,7 @@ pub(super) async fn plan_end(client: &Client, id: &str) -> Planned {
     let known = transactions::view(&client.describe_transaction(id).await?);
     let line = Line::new("txn abort").name(id);
     let mut plan = Plan::new(
-        format!("End the transaction of {id}"),
+        format!("Abort the transaction of {id}"),
         line.text(client),
         Change::EndTransaction { id: id.to_owned() },
     );
@@ -297,16 +300,16 @@ pub(super) async fn plan_end(client: &Client, id: &str) -> Planned {
     plan.step(
         format!("producer {}", known.producer_id),
         Some(format!("epoch {}", known.producer_epoch)),
-        Some("shut out".to_owned()),
+        Some("fenced".to_owned()),
     );
     plan.warnings
-        .push("its producer can write no more, and has to be started anew".to_owned());
+        .push("the producer will be fenced and must be restarted".to_owned());
     Ok(plan)
 }
 
 pub(super) async fn end(client: &Client, id: &str) -> Done {
     client.abort_transaction(id).await?;
     Ok(Applied::whole(format!(
-        "whatever {id} had open is aborted, and its producer shut out"
+        "aborted any open transaction of {id} and fenced its producer"
     )))
 }

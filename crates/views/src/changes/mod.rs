@@ -71,7 +71,7 @@ pub fn plan<'a>(client: &'a Client, change: &'a Change) -> BoxFuture<'a, Planned
         Change::MoveReplicas { moves, throttle } => moves::plan_move(client, moves, *throttle).boxed(),
         Change::CancelMoves { topics } => moves::plan_cancel(client, topics).boxed(),
         Change::RegisterSchema { .. } | Change::SetCompatibility { .. } | Change::DeleteSubject { .. } => {
-            std::future::ready(Err(refusal("schemas are changed through their registry"))).boxed()
+            std::future::ready(Err(refusal("schema changes require the schema registry"))).boxed()
         }
     }
 }
@@ -125,7 +125,7 @@ pub fn apply<'a>(client: &'a Client, change: &'a Change) -> BoxFuture<'a, Done> 
         Change::MoveReplicas { moves, throttle } => moves::begin(client, moves, *throttle).boxed(),
         Change::CancelMoves { topics } if !topics.is_empty() => moves::cancel(client, topics).boxed(),
         _ => std::future::ready(Err(refusal(
-            "that is not exact yet; plan it, and apply the plan's change",
+            "this change requires a plan; plan it first, then apply the plan's `change`",
         )))
         .boxed(),
     }
@@ -153,10 +153,10 @@ fn check(change: &Change) -> Result<(), ClientError> {
         _ => (0, 0),
     };
     match count {
-        _ if count < least => Err(refusal("nothing is named; say what is to be changed")),
+        _ if count < least => Err(refusal("the change is empty; specify at least one item")),
         0..=NAMED_MAX => Ok(()),
         _ => Err(refusal(format!(
-            "more than {NAMED_MAX} things are named; change them in parts"
+            "the change exceeds the limit of {NAMED_MAX} items; split it into smaller changes"
         ))),
     }
 }

@@ -35,20 +35,20 @@ pub(super) async fn plan_elect(client: &Client, topics: &[String]) -> Planned {
     }
     let stay = (behind > 0).then(|| {
         format!(
-            "the preferred leaders of {} are not in sync, and do not lead yet",
+            "cannot elect the preferred leader for {}: it is not in the ISR",
             counted(behind, "partition")
         )
     });
     if wanted.is_empty() {
         return Err(refusal(stay.unwrap_or_else(|| {
-            "all are led by their preferred leaders already".to_owned()
+            "all partitions are already led by their preferred leaders".to_owned()
         })));
     }
     check_right(client, Operation::Alter).await?;
     let exact = scopes(wanted.keys());
     let line = Line::new("partition elect").names(if topics.is_empty() { &[] } else { &exact });
     let title = format!(
-        "Give {} back to the preferred leaders",
+        "Elect preferred leaders for {}",
         counted(wanted.len(), "partition")
     );
     let mut plan = Plan::new(title, line.text(client), Change::ElectLeaders { topics: exact });
@@ -81,7 +81,7 @@ pub(super) async fn elect(client: &Client, topics: &[String]) -> Done {
             }),
         );
     }
-    tally.end("preferred leaders lead", "partition")
+    tally.end("elected preferred leaders for", "partition")
 }
 
 /// Where partitions are, or will be by the moves that run, and where they are to be.
@@ -106,11 +106,11 @@ async fn ways(client: &Client, moves: &[Placement]) -> Result<Ways, ClientError>
         let key = TopicPartition::new(it.topic.as_str(), it.partition);
         let now = found
             .get(&key)
-            .ok_or_else(|| refusal(format!("there is no partition {key}")))?;
+            .ok_or_else(|| refusal(format!("partition {key} does not exist")))?;
         let known = BTreeSet::from_iter(it.replicas.iter().filter(|id| brokers.contains(id)));
         if it.replicas.is_empty() || known.len() < it.replicas.len() {
             return Err(refusal(format!(
-                "{key} needs some of the brokers {}, each once",
+                "invalid replicas for {key}: expected one or more distinct broker ids from {}",
                 ids(&brokers)
             )));
         }
@@ -121,7 +121,7 @@ async fn ways(client: &Client, moves: &[Placement]) -> Result<Ways, ClientError>
     }
     ways.retain(|_, (from, to)| from != to);
     match ways.is_empty() {
-        true => Err(refusal("all are where they are to be, or on their way there")),
+        true => Err(refusal("the requested assignment is already in place or in progress")),
         false => Ok(ways),
     }
 }
@@ -134,7 +134,7 @@ async fn throttling(
 ) -> Result<Vec<(Owner, Values)>, ClientError> {
     let Some(rate) = rate else { return Ok(Vec::new()) };
     if rate < 1 {
-        return Err(refusal("a throttle is 1 byte a second at least"));
+        return Err(refusal("throttle must be at least 1 byte/s"));
     }
     let involved = BTreeSet::from_iter(
         ways.values()
@@ -206,7 +206,7 @@ pub(super) async fn plan_move(client: &Client, moves: &[Placement], throttle: Op
         throttle,
     };
     let mut plan = Plan::new(
-        format!("Move {}", counted(ways.len(), "partition")),
+        format!("Reassign {}", counted(ways.len(), "partition")),
         String::new(),
         change,
     );
@@ -231,7 +231,7 @@ pub(super) async fn plan_move(client: &Client, moves: &[Placement], throttle: Op
                 .flag("no-wait")
                 .text(client),
         );
-        plan.step(format!("brokers of {key}"), Some(ids(from)), Some(ids(to)));
+        plan.step(format!("replicas of {key}"), Some(ids(from)), Some(ids(to)));
     }
     plan.command = lines.join("\n");
     let serving = serving(client).await?;
@@ -243,15 +243,19 @@ pub(super) async fn plan_move(client: &Client, moves: &[Placement], throttle: Op
     plan.warnings.extend(
         absent
             .iter()
-            .map(|id| format!("broker {id} is not there: moves to it wait until it is")),
+            .map(|id| format!("broker {id} is offline; reassignments to it wait until it is back online")),
     );
     if ways.values().any(|(from, to)| to.len() < from.len()) {
         plan.is_destructive = true;
-        plan.warnings.push("some partitions have fewer copies afterwards; under min.insync.replicas, acks=all may be refused".to_owned());
+        plan.warnings.push(
+            "this lowers the replication factor of some partitions; below min.insync.replicas, \
+             acks=all writes may be rejected"
+                .to_owned(),
+        );
     }
     if throttle.is_some() {
         plan.warnings
-            .push("the throttle stays, and holds for later moves too, until it is unset".to_owned());
+            .push("the throttle also applies to later reassignments until you remove it".to_owned());
     }
     Ok(plan)
 }
@@ -277,7 +281,7 @@ pub(super) async fn begin(client: &Client, moves: &[Placement], throttle: Option
     reassign(
         client,
         ways.into_iter().map(|(key, (_, to))| (key, Some(to))).collect(),
-        "began to move",
+        "started reassigning",
     )
     .await
 }
@@ -288,22 +292,22 @@ pub(super) async fn plan_cancel(client: &Client, topics: &[String]) -> Planned {
         .list_partition_reassignments((!chosen.is_empty()).then_some(&chosen[..]))
         .await?;
     if running.is_empty() {
-        return Err(refusal("none of these partitions moves to other brokers"));
+        return Err(refusal("no reassignment is in progress for these partitions"));
     }
     check_right(client, Operation::Alter).await?;
     let topics = scopes(running.keys());
     let line = Line::new("partition move").names(&topics).flag("cancel");
-    let title = format!("Cancel the moves of {}", counted(running.len(), "partition"));
+    let title = format!("Cancel reassignment of {}", counted(running.len(), "partition"));
     let mut plan = Plan::new(title, line.text(client), Change::CancelMoves { topics });
     for (key, it) in &running {
         plan.step(
-            format!("brokers of {key}"),
-            Some(format!("on the way to {}", ids(&it.target()))),
+            format!("replicas of {key}"),
+            Some(format!("reassigning to {}", ids(&it.target()))),
             Some(ids(&it.origin())),
         );
     }
     plan.warnings
-        .push("what was copied so far is deleted; throttles stay as they are".to_owned());
+        .push("the new replicas will be deleted; throttles are not removed".to_owned());
     Ok(plan)
 }
 
@@ -312,7 +316,7 @@ pub(super) async fn cancel(client: &Client, topics: &[String]) -> Done {
     reassign(
         client,
         chosen.into_iter().map(|key| (key, None)).collect(),
-        "cancelled the moves of",
+        "cancelled reassignment of",
     )
     .await
 }

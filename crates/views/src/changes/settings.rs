@@ -37,7 +37,7 @@ fn beneath(entry: &ConfigEntry, resource: &ConfigResource) -> Option<String> {
         .iter()
         .find(|it| !is_own(entry, resource) || it.source != entry.source);
     let Some(next) = next else {
-        return Some(format!("{} (built in)", key(resource, &entry.name)?.default?));
+        return Some(format!("{} (default)", key(resource, &entry.name)?.default?));
     };
     let value = if entry.is_sensitive {
         SECRET
@@ -66,7 +66,7 @@ pub(super) async fn plan(client: &Client, owner: &Owner, values: &Values) -> Pla
         owner: owner.clone(),
         settings,
     };
-    let mut plan = Plan::new(format!("Change settings of {resource}"), String::new(), change);
+    let mut plan = Plan::new(format!("Update configuration of {resource}"), String::new(), change);
     let (mut set, mut unset) = (Line::new("config set"), Line::new("config unset"));
     for (name, value) in values {
         let entry = known.iter().find(|it| it.name == *name);
@@ -76,7 +76,7 @@ pub(super) async fn plan(client: &Client, owner: &Owner, values: &Values) -> Pla
             && !name.starts_with('-')
             && !name.ends_with('-');
         if !is_key || name.is_empty() || (entry.is_none() && owner.kind == OwnerKind::Topic) {
-            return Err(refusal(format!("there is no setting `{name}` of {resource}")));
+            return Err(refusal(format!("unknown configuration key `{name}` for {resource}")));
         }
         let after = match value {
             None => {
@@ -123,10 +123,10 @@ pub(super) async fn plan(client: &Client, owner: &Owner, values: &Values) -> Pla
 fn futility(resource: &ConfigResource, name: &str, entry: Option<&ConfigEntry>) -> Option<String> {
     match key(resource, name) {
         Some(key) if !key.is_honoured() => {
-            Some(format!("{name} is without effect in this version of Gracchus"))
+            Some(format!("{name} has no effect in this version of Gracchus"))
         }
         None if entry.is_none() => Some(format!(
-            "{name} is kept for plug-ins; no broker has such a setting of its own"
+            "{name} is not a known configuration key; it is stored only for plugins"
         )),
         _ => None,
     }
@@ -147,16 +147,16 @@ fn loss(name: &str, before: Option<&str>, after: Option<&str>) -> Option<String>
     match name.strip_prefix("log.").unwrap_or(name) {
         "retention.ms" | "retention.bytes" => {
             let is_less = bound(after).unwrap_or(0) < bound(before).unwrap_or(u64::MAX);
-            is_less.then(|| format!("records beyond the new {name} are deleted, for good"))
+            is_less.then(|| format!("records beyond the new {name} will be permanently deleted"))
         }
         "delete.retention.ms" | "cleaner.delete.retention.ms" => {
             let is_less = bound(after).unwrap_or(0) < bound(before).unwrap_or(u64::MAX);
-            is_less.then(|| "readers that are further behind than that never hear of deleted keys".to_owned())
+            is_less.then(|| "consumers that lag by more than this will miss tombstones".to_owned())
         }
         "unclean.leader.election.enable" => {
             let is_on = |text: Option<&str>| text.is_some_and(|it| it.to_ascii_lowercase().contains("true"));
             (is_on(after) && !is_on(before)).then(|| {
-                "a copy that lacks acknowledged records may come to lead, and they are lost then".to_owned()
+                "an out-of-sync replica may become leader, which loses acknowledged records".to_owned()
             })
         }
         "cleanup.policy" => {
@@ -165,7 +165,7 @@ fn loss(name: &str, before: Option<&str>, after: Option<&str>) -> Option<String>
             };
             let word = ["delete", "compact"].into_iter().find(gains)?;
             Some(format!(
-                "with `{word}` in {name}, records go that were kept so far"
+                "adding `{word}` to {name} removes records that were retained until now"
             ))
         }
         _ => None,
@@ -179,15 +179,15 @@ pub(super) async fn alter(client: &Client, owner: &Owner, values: &Values) -> Do
         .find(|(name, value)| value.as_deref() == Some("") && is_secret(&resource, name))
     {
         return Err(refusal(format!(
-            "{name} is a secret, and was left out of the plan; put its value in again"
+            "{name} is sensitive and was omitted from the plan; add its value to the change"
         )));
     }
     client
         .alter_configs(&resource, &changes(values), CreateMode::Create)
         .await?;
     Ok(Applied::whole(format!(
-        "changed {} of {resource}",
-        counted(values.len(), "setting")
+        "updated {} of {resource}",
+        counted(values.len(), "configuration key")
     )))
 }
 
@@ -200,8 +200,8 @@ mod tests {
         for (name, before, after, is_loss) in [
             ("retention.ms", "-1", "5", true),
             ("retention.ms", "5", "-1", false),
-            ("retention.ms", "5", "6 (built in)", false),
-            ("retention.ms", "-1", "log.retention.hours=168 (built in)", true),
+            ("retention.ms", "5", "6 (default)", false),
+            ("retention.ms", "-1", "log.retention.hours=168 (default)", true),
             ("cleanup.policy", "compact", "compact,delete", true),
             ("cleanup.policy", "compact,delete", "delete", false),
             ("delete.retention.ms", "5", "0", true),
@@ -209,7 +209,7 @@ mod tests {
             (
                 "unclean.leader.election.enable",
                 "true",
-                "false (built in)",
+                "false (default)",
                 false,
             ),
             ("segment.ms", "5", "1", false),

@@ -65,11 +65,11 @@ pub(super) async fn plan_create(client: &Client, topic: NewTopic) -> Planned {
         settings: topic.configs.iter().cloned().collect(),
     };
     let mut plan = Plan::new(format!("Create topic {}", topic.name), line.text(client), change);
-    for (what, value) in [("partitions", partitions), ("copies of each", copies)] {
+    for (what, value) in [("partitions", partitions), ("replication factor", copies)] {
         plan.step(
             what.to_owned(),
             None,
-            value.or(Some("as the brokers have it".to_owned())),
+            value.or(Some("broker default".to_owned())),
         );
     }
     for (key, value) in topic.configs {
@@ -77,7 +77,7 @@ pub(super) async fn plan_create(client: &Client, topic: NewTopic) -> Planned {
     }
     if topic.replication_factor == Some(1) && client.metadata().brokers.len() > 1 {
         plan.warnings
-            .push("with one copy, a partition is gone with its broker".to_owned());
+            .push("with replication factor 1, losing a broker loses its partitions".to_owned());
     }
     Ok(plan)
 }
@@ -112,7 +112,7 @@ pub(super) async fn plan_clone(client: &Client, from: &str, name: &str) -> Plann
         &own,
     );
     let mut plan = plan_create(client, topic).await?;
-    plan.title += &format!(" like {from}, without its records");
+    plan.title += &format!(" as a clone of {from}, without records");
     Ok(plan)
 }
 
@@ -148,7 +148,8 @@ pub(super) async fn plan_grow(client: &Client, topic: &str, partitions: i32) -> 
         Some(before.to_string()),
         Some(partitions.to_string()),
     );
-    let warning = "keys go to other partitions from then on, and may be read out of order; partitions cannot be taken away again";
+    let warning = "keys will map to different partitions and may be consumed out of order; \
+                   the partition count cannot be reduced later";
     plan.warnings.push(warning.to_owned());
     plan.is_destructive = true;
     Ok(plan)
@@ -157,7 +158,7 @@ pub(super) async fn plan_grow(client: &Client, topic: &str, partitions: i32) -> 
 pub(super) async fn grow(client: &Client, topic: &str, partitions: i32) -> Done {
     ask_to_grow(client, topic, partitions, CreateMode::Create).await?;
     Ok(Applied::whole(format!(
-        "topic {topic} has {} now",
+        "topic {topic} now has {}",
         counted(partitions, "partition")
     )))
 }
@@ -166,7 +167,7 @@ pub(super) async fn grow(client: &Client, topic: &str, partitions: i32) -> Done 
 async fn check_deletable(client: &Client, topics: &[TopicDescription]) -> Result<(), ClientError> {
     if let Some(topic) = topics.iter().find(|it| it.is_internal) {
         return Err(refusal(format!(
-            "{} is the brokers' own, and they cannot do without its records",
+            "{} is an internal topic; the brokers require its records",
             topic.name
         )));
     }
@@ -204,8 +205,8 @@ async fn compaction(
     });
     if policy.is_some() && emptied < topic.partitions.len() {
         return Err(refusal(format!(
-            "{} is compacted: it needs `delete` in its {POLICY} for the while, and retention would take its other \
-             records then; empty all of it",
+            "cannot purge only some partitions of compacted topic {}: purging temporarily adds `delete` to \
+             {POLICY}, so retention could delete records in the others; purge all partitions",
             topic.name
         )));
     }
@@ -233,7 +234,7 @@ fn chosen(topic: &TopicDescription, only: Option<&[i32]>) -> Result<Vec<TopicPar
         chosen.retain(|it| only.contains(&it.partition));
         if chosen.is_empty() || chosen.len() < only.len() {
             return Err(refusal(format!(
-                "topic {name} has the partitions from 0 to {}; name some of those",
+                "invalid partitions: topic {name} has partitions 0 to {}",
                 topic.partitions.len().saturating_sub(1)
             )));
         }
@@ -256,7 +257,7 @@ pub(super) async fn plan_empty(
     }
     if let Some(silent) = chosen.iter().find(|it| !bounds.contains_key(it)) {
         return Err(refusal(format!(
-            "no leader of {silent} answers; try again when one does"
+            "the leader of {silent} is unavailable; retry later"
         )));
     }
     let before = bounds.iter().map(|(it, (_, end))| Position {
@@ -279,8 +280,8 @@ pub(super) async fn plan_empty(
         before: until,
     };
     let title = match until {
-        Some(_) => format!("Delete records of {name}"),
-        None => format!("Empty topic {name}"),
+        Some(_) => format!("Delete records from {name}"),
+        None => format!("Purge topic {name}"),
     };
     let mut plan = Plan::new(title, deleting_lines(client, &bounds), change);
     plan.is_destructive = true;
@@ -288,7 +289,7 @@ pub(super) async fn plan_empty(
         plan.step(
             partition.to_string(),
             Some(counted(end - start, "record")),
-            Some(format!("begins at offset {end}")),
+            Some(format!("log start offset {end}")),
         );
     }
     if let Some(policy) = policy {
@@ -305,7 +306,8 @@ pub(super) async fn plan_empty(
         let [widen, back] = [set("compact,delete"), back].map(|line| line.option("topic", name).text(client));
         plan.command = format!("{widen}\n{}\n{back}", plan.command);
         plan.warnings.push(format!(
-            "the topic is compacted: its {POLICY} is compact,delete for a moment, and then as before; if this node ends just then, set it back"
+            "the topic is compacted: {POLICY} is temporarily set to compact,delete and then restored; \
+             if this node stops in between, restore it manually"
         ));
     }
     plan.warnings.extend(what_hangs_on(client, name).await);
@@ -328,7 +330,10 @@ fn deleting_lines(client: &Client, bounds: &BTreeMap<TopicPartition, (i64, i64)>
 /// Who would miss the records of a topic.
 async fn what_hangs_on(client: &Client, name: &str) -> Option<String> {
     if name == "_schemas" {
-        return Some("_schemas has all schemas of the registry: records that were written with them cannot be read without".to_owned());
+        return Some(
+            "_schemas stores the schema registry's schemas; records that use them will become undecodable"
+                .to_owned(),
+        );
     }
     let readers = in_time(groups::readers(client, name)).await.ok()?.groups;
     let first: Vec<&str> = readers.iter().take(5).map(|it| it.group.as_str()).collect();
@@ -339,7 +344,7 @@ async fn what_hangs_on(client: &Client, name: &str) -> Option<String> {
     };
     (!first.is_empty()).then(|| {
         format!(
-            "{name} is read by {}: {}{more}",
+            "{name} is consumed by {}: {}{more}",
             counted(readers.len(), "group"),
             first.join(", ")
         )
@@ -350,7 +355,7 @@ pub(super) async fn empty(client: &Client, name: &str, exact: &Emptying) -> Done
     let topic = one(client, name).await?;
     if topic.id.to_string() != exact.id {
         return Err(refusal(format!(
-            "topic {name} was made anew since the plan; plan again"
+            "topic {name} was re-created since the plan; plan again"
         )));
     }
     check_deletable(client, std::slice::from_ref(&topic)).await?;
@@ -366,7 +371,7 @@ pub(super) async fn empty(client: &Client, name: &str, exact: &Emptying) -> Done
     if policy.is_some() != exact.is_compacted {
         let was = if exact.is_compacted { "was" } else { "was not" };
         return Err(refusal(format!(
-            "the {POLICY} of {name} {was} `compact` at the plan, and has changed; see that it is as it should be, and plan again"
+            "{POLICY} of topic {name} has changed: it {was} `compact` when planned; check it and plan again"
         )));
     }
     let deleted = match policy {
@@ -387,7 +392,8 @@ pub(super) async fn empty(client: &Client, name: &str, exact: &Emptying) -> Done
             )];
             if let Err(error) = client.alter_configs(&resource, &back, CreateMode::Create).await {
                 return Err(refusal(format!(
-                    "the {POLICY} of {name} may still be compact,delete, so that old records expire; set it back: {error}"
+                    "cannot restore {POLICY} of topic {name}: {error}; it may still be compact,delete, \
+                     which expires old records, so restore it manually"
                 )));
             }
             deleted?
@@ -396,7 +402,7 @@ pub(super) async fn empty(client: &Client, name: &str, exact: &Emptying) -> Done
     for (partition, outcome) in deleted {
         tally.answer(&partition, outcome.map(drop));
     }
-    tally.end("emptied", "partition")
+    tally.end("purged", "partition")
 }
 
 /// Leaders hear of a new policy a moment after the controller.
@@ -450,7 +456,7 @@ pub(super) async fn plan_delete(client: &Client, names: &[String]) -> Planned {
     }
     if names.len() > LOOKED_INTO {
         plan.warnings.push(format!(
-            "readers were looked for of the first {LOOKED_INTO} topics alone"
+            "only the first {LOOKED_INTO} topics were checked for consumer groups"
         ));
     }
     Ok(plan)
@@ -465,7 +471,7 @@ pub(super) async fn delete(client: &Client, names: &[String], ids: &[String]) ->
         .find(|it| planned.get(&it.name) != Some(&&it.id.to_string()))
     {
         return Err(refusal(format!(
-            "topic {} was made anew since the plan; plan again",
+            "topic {} was re-created since the plan; plan again",
             topic.name
         )));
     }

@@ -61,7 +61,7 @@ pub async fn of_group(
     };
     if partitions.is_empty() {
         return Err(refusal(format!(
-            "group {group} has no offsets; --topic says where it is to get some"
+            "group {group} has no committed offsets; specify the topics with --topic"
         )));
     }
     let mut plan = plan(client, &partitions, &committed, target).await?;
@@ -124,7 +124,7 @@ pub async fn plan(
             Target::Offset(offset) => *offset,
             Target::Shift(by) => {
                 let Some(current) = current else {
-                    plan.notes.push(format!("{partition} has no offset to shift"));
+                    plan.notes.push(format!("{partition} has no committed offset to shift"));
                     continue;
                 };
                 current.saturating_add(*by)
@@ -170,9 +170,9 @@ fn doubt(time: i64, found: &[(i64, FoundOffset)]) -> Option<String> {
     let what = if found.is_empty() {
         return None;
     } else if found.iter().all(|(_, found)| found.offset.is_none()) {
-        "no record is that late, so that it would skip all there are"
+        "the timestamp is after the last record, so the group would skip all records"
     } else if found.iter().all(is_before) {
-        "all records are later, so that it would read every one again"
+        "the timestamp is before the first record, so the group would consume all records again"
     } else {
         return None;
     };

@@ -106,7 +106,7 @@ impl Keeping {
             .find(|other| self == Keeping::Shared && topics.contains(&*other.topic));
         if let Some(TopicPartition { topic, .. }) = halved {
             return Err(refusal(format!(
-                "a share group forgets a topic whole or not at all; say --topic {topic}"
+                "share group offsets can only be deleted for a whole topic; use --topic {topic}"
             )));
         }
         Ok(meant)
@@ -143,8 +143,8 @@ pub async fn note_repeats(client: &Client, group: &str, plan: &mut reset::Plan) 
         let done = end - start - now.lag?;
         (done > 0 && *to < end).then(|| {
             format!(
-                "{partition}: the group is done with {done} of the records from its start offset {start} on; a reset forgets \
-                 that, and all from offset {to} on are delivered again"
+                "{partition}: the group has completed {done} of the records from start offset {start}; \
+                 a reset discards that state and redelivers all records from offset {to}"
             )
         })
     };

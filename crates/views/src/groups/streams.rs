@@ -91,16 +91,16 @@ pub(super) fn notes_on_moving(streams: &StreamsGroupDescription, moved: &[TopicP
     if !rewound.is_empty() {
         let names = listed(rewound);
         notes.push(format!(
-            "the application itself fills {names}: what it reads there again counts twice"
+            "the application itself writes to {names}; records reprocessed from there are counted twice"
         ));
     }
     if !kept.is_empty() {
-        notes.push(format!("repartition topics are not moved: {}", listed(kept)));
+        notes.push(format!("repartition topics are not reset: {}", listed(kept)));
     }
     if !changelogs.is_empty() {
         notes.push(format!(
-            "the application keeps its state, in {}, and adds what it reads again to that; to begin anew, delete its \
-             internal topics and its state directories too",
+            "the application keeps its state in {}, and reprocessed records are added to it; \
+             for a full reset, also delete its internal topics and state directories",
             listed(changelogs)
         ));
     }
@@ -124,11 +124,11 @@ pub(super) async fn add_hindrance(
         format!("source topics are missing: {}", names(&sources))
     } else if !internal.is_empty() {
         format!(
-            "internal topics are not made yet: {}; if that lasts, the application's log says why",
+            "internal topics are not created yet: {}; if this persists, check the application's log",
             names(&internal)
         )
     } else {
-        "its topics are there, but their numbers of partitions may not fit; the application's log says which"
+        "all topics exist, but their partition counts may not match; check the application's log"
             .to_owned()
     };
     group.not_ready = Some(why);

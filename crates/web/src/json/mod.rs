@@ -35,7 +35,7 @@ pub fn check_content_type(headers: &HeaderMap) -> Result<(), Refusal> {
 
 /// The text of a body. `curl --data-binary @FILE` sends it as an editor saved it: with a byte order mark, or in UTF-16.
 pub fn decode(body: &[u8]) -> Result<Cow<'_, str>, Refusal> {
-    text::decode(body).map_err(|error| Refusal::bad_request(format!("the body cannot be read: {error}")))
+    text::decode(body).map_err(|error| Refusal::bad_request(format!("invalid request body: {error}")))
 }
 
 /// Parses a request, or the part of one that errors call `what`. Numbers and booleans may be quoted, and stand for their
@@ -67,7 +67,7 @@ pub fn hint(json: &str, error: &serde_json::Error) -> Option<&'static str> {
         ("/", "; JSON has no comments"),
         ("#", "; JSON has no comments"),
         ("```", "; remove the Markdown fence"),
-        ("'", "; JSON strings take double quotes"),
+        ("'", "; JSON strings require double quotes"),
         ("NaN", "; JSON has no NaN"),
         ("Infinity", "; JSON has no Infinity"),
     ];
@@ -84,6 +84,6 @@ fn refusal(what: &str, json: &str, error: &serde_json::Error, reason: &str) -> R
     };
     Refusal::new(
         status,
-        format!("{what} cannot be read: {reason:.MESSAGE_CHARS_MAX$}{hint}"),
+        format!("cannot parse {what}: {reason:.MESSAGE_CHARS_MAX$}{hint}"),
     )
 }
