@@ -31,90 +31,91 @@ pub(crate) struct Cli {
 enum Command {
     /// Start a single-node broker for development
     Dev(dev::DevArgs),
-    /// Run a node: from a server.properties file, from a folder, or as one more of a cluster (--join)
+    /// Run a node from a server.properties file or a data directory, or join a cluster (--join)
     Server(server::ServerArgs),
-    /// Serve the console, the schema registry and the REST proxy beside any cluster
+    /// Run the console, schema registry and REST proxy against any cluster
     Console(web::alone::ConsoleArgs),
-    /// Check a server.properties file and mend it; show, change and explain settings of a running cluster
+    /// Validate and fix a server.properties file; describe, change and explain a cluster's configuration
     #[command(subcommand)]
     Config(config::ConfigCommand),
-    /// Format and inspect data directories
+    /// Format, inspect and recover log directories
     #[command(subcommand)]
     Storage(storage::StorageCommand),
-    /// Show a cluster and what it lacks; run one on this machine
+    /// Check, inspect and balance a cluster, or run a local one
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
     /// List, drain and remove brokers
     #[command(subcommand)]
     Broker(brokers::BrokerCommand),
-    /// Show, add and remove controllers
+    /// Describe the metadata quorum, and add or remove controllers
     #[command(subcommand)]
     Quorum(quorum::QuorumCommand),
-    /// Show what the nodes run, and finalise an upgrade
+    /// Show node versions and finalize an upgrade
     #[command(subcommand)]
     Upgrade(upgrade::UpgradeCommand),
-    /// Move a running cluster from Apache Kafka to Gracchus, or back
+    /// Migrate a running cluster from Apache Kafka to Gracchus, or back
     #[command(subcommand)]
     Move(migration::MoveCommand),
     /// Create, list, describe, alter and delete topics
     #[command(subcommand)]
     Topic(topic::TopicCommand),
-    /// Move partitions, compare their copies, and choose who leads them
+    /// Reassign partitions, verify replicas and elect leaders
     #[command(subcommand)]
     Partition(partition::PartitionCommand),
-    /// Write records, one for each line of the input
+    /// Produce records, one per input line
     Produce(produce::ProduceArgs),
-    /// Read records
+    /// Consume records
     Consume(consume::ConsumeArgs),
-    /// Ask topics a question in SQL: `gracchus sql "select count(*) from orders"`
+    /// Query topics with SQL: `gracchus sql "select count(*) from orders"`
     Sql(sql::SqlArgs),
-    /// Delete records below an offset
+    /// Delete records before an offset
     #[command(subcommand)]
     Records(records::RecordsCommand),
-    /// Copy topics from another Kafka cluster with their offsets, and group offsets and ACLs with them
+    /// Mirror topics from another Kafka cluster, with their offsets, group offsets and ACLs
     #[command(subcommand)]
     Mirror(mirror::MirrorCommand),
-    /// Measure how fast records go in, come out, and go through
+    /// Measure producer throughput, consumer throughput and end-to-end latency
     #[command(subcommand)]
     Perf(perf::PerfCommand),
     /// List, describe, reset and delete consumer groups
     #[command(subcommand)]
     Group(group::GroupCommand),
-    /// List transactions, find those that hang, and abort those that hold readers up
+    /// List, describe and abort transactions, and find hanging ones
     #[command(subcommand)]
     Txn(transaction::TransactionCommand),
-    /// List, add and remove the users of SCRAM, and set their passwords
+    /// List, add and remove SCRAM users, and set their passwords
     #[command(subcommand)]
     User(user::UserCommand),
-    /// List, add and remove the rules of who may do what, and ask which one decides
+    /// List, add, remove and check ACLs
     #[command(subcommand)]
     Acl(acl::AclCommand),
-    /// List, set and take back the limits of users, clients and addresses
+    /// List, set and remove quotas for users, client ids and IP addresses
     #[command(subcommand)]
     Quota(quota::QuotaCommand),
-    /// Create, renew, end and list delegation tokens
+    /// Create, renew, expire and list delegation tokens
     #[command(subcommand)]
     Token(token::TokenCommand),
-    /// Take over a cluster of Apache Kafka that runs on ZooKeeper
+    /// Import a ZooKeeper-based Apache Kafka cluster
     #[command(subcommand)]
     Import(import::ImportCommand),
-    /// Watch topics and groups at work
+    /// Watch topic throughput and consumer group lag
     Top(top::TopArgs),
-    /// Look into the files of a data directory
+    /// Inspect the files in a log directory
     #[command(subcommand)]
     Log(log::LogCommand),
-    /// Print what a shell needs to complete commands and flags: `source <(gracchus completion bash)`
+    /// Print a shell completion script: `source <(gracchus completion bash)`
     Completion {
-        /// The shell
+        /// Shell to generate the script for
         shell: clap_complete::Shell,
     },
-    /// Write a manual page for each command into a folder
+    /// Write a man page for each command to a directory
     #[command(hide = true)]
     Man {
-        /// The folder, which must be there
+        /// Output directory, which must exist
+        #[arg(value_name = "DIR")]
         folder: PathBuf,
     },
-    /// What this binary speaks, reads and takes, as Markdown
+    /// Print a reference page as Markdown
     #[command(hide = true)]
     Reference {
         /// The page to print
@@ -128,25 +129,27 @@ pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
 /// How results are printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Format {
-    /// Tables and sentences for people
+    /// Human-readable tables and text
     #[default]
     Table,
-    /// JSON for programs: one value, or one a line where there is no end
+    /// JSON: one value, or one value per line for streaming output
     Json,
 }
 
 /// How a tool reaches a cluster.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Connect {
-    /// Brokers to ask first, as host:port, separated by commas [default: localhost:9092, with the other brokers of a
-    /// ./gracchus-cluster that has it]
+    /// Bootstrap brokers, as comma-separated host:port [default: localhost:9092, plus the other brokers of a
+    /// running ./gracchus-cluster that uses this address]
     #[arg(short, long, value_name = "SERVERS", env = "GRACCHUS_BOOTSTRAP_SERVER")]
     pub(crate) bootstrap_server: Option<String>,
-    /// A file of Kafka's client settings that says how to connect: security.protocol, ssl.*, sasl.*, bootstrap.servers
+    /// Kafka client properties file with connection properties: security.protocol, ssl.*, sasl.*,
+    /// bootstrap.servers
     #[arg(long, value_name = "FILE", env = "GRACCHUS_COMMAND_CONFIG")]
     pub(crate) command_config: Option<PathBuf>,
-    /// A client setting under Kafka's name; may be given several times
-    #[arg(short = 'X', long = "setting", value_name = "KEY=VALUE", value_parser = key_value)]
+    /// Kafka client property; repeatable
+    #[arg(short = 'X', long = "command-property", alias = "setting", value_name = "KEY=VALUE",
+          value_parser = key_value)]
     pub(crate) settings: Vec<(String, String)>,
 }
 
@@ -196,7 +199,7 @@ impl Connect {
                 config.apply(&key, &value)?;
             } else if target.as_ref().is_some_and(|target| target.knows(&key)) {
                 // One file serves all commands: its `group.id` must not make a look at a topic move a group.
-                eprintln!("warning: `{key}` is not taken from --command-config; -X sets it");
+                eprintln!("warning: ignoring `{key}` in --command-config; set it with -X");
             }
         }
         let names_none = config.bootstrap_servers.is_empty() && config.bootstrap_controllers.is_empty();
@@ -212,7 +215,7 @@ impl Connect {
             None => apply_settings(&mut [&mut config], settings)?,
         };
         for key in unknown {
-            eprintln!("warning: this client has no setting `{key}`");
+            eprintln!("warning: unknown client property `{key}`");
         }
         let client = Client::new(config).map_err(|error| failure::Usage(error.to_string()))?;
         client.connect(PATIENCE).await?;

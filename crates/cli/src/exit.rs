@@ -27,11 +27,11 @@ pub(crate) const fn by_signal(signal: u8) -> u8 {
 /// The table, for `--help`.
 pub(crate) const TABLE: &str = "\
 Exit codes:
-  0    done; also a server or a consumer that a signal ended in order
-  1    it could not be done: refused, not there, not reachable, not readable
-  2    a flag, a setting or a configuration is wrong: nothing was done
-  3    done, and something is left to see to: `storage recover`, `cluster health` and `can-restart` name it
-  130  ended by Ctrl-C before it was done; 143 by SIGTERM";
+  0    success, including a clean shutdown of a server or consumer on a signal
+  1    failure: rejected, not found, unreachable or unreadable
+  2    invalid flag, property or configuration; nothing was done
+  3    completed, but something needs attention (`storage recover`, `cluster health`, `can-restart`)
+  130  interrupted by Ctrl-C (143 for SIGTERM)";
 
 /// A command that was called the wrong way, in a manner that the parser cannot see.
 #[derive(Debug, thiserror::Error)]

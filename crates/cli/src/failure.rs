@@ -21,10 +21,10 @@ pub(crate) fn exit_code(outcome: anyhow::Result<()>) -> ExitCode {
 /// What hangs up in the handshake of TLS does run: the advice to start a broker would mislead.
 fn about_tls(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref::<client::ClientError>() {
-        Some(client::ClientError::Unreachable(reason)) if reason.contains("handshake of TLS") => {
+        Some(client::ClientError::Unreachable(reason)) if reason.contains("handshake") && reason.contains("TLS") => {
             anyhow::anyhow!(
-                "no broker answers: {reason}\n  hint: a listener without TLS takes security.protocol=PLAINTEXT or \
-             SASL_PLAINTEXT; -b names another one"
+                "no broker is reachable: {reason}\n  hint: for a listener without TLS, set \
+                 security.protocol=PLAINTEXT or SASL_PLAINTEXT; or specify another listener with -b"
             )
         }
         _ => error,
@@ -65,35 +65,37 @@ fn hint(error: &anyhow::Error) -> Option<&'static str> {
         .chain()
         .find_map(|cause| cause.downcast_ref::<client::ClientError>())?;
     if matches!(client_error, client::ClientError::Unreachable(_)) {
-        return Some("`gracchus dev` starts a broker; -b names another one");
+        return Some("start a broker with `gracchus dev`, or specify another with -b");
     }
     if matches!(client_error, client::ClientError::UnsupportedApi { .. }) {
-        return Some("Gracchus does not serve it yet in this version; README.md says what works");
+        return Some("the broker does not support this API; see README.md for what this version of Gracchus supports");
     }
     if matches!(client_error, client::ClientError::Authentication { .. }) {
         return Some(
-            "--command-config names a file with such settings; docs/operations/security.md has examples",
+            "pass security properties in a file with --command-config; see docs/operations/security.md for \
+             examples",
         );
     }
     if matches!(client_error, client::ClientError::Broker { error, .. } if error.is_denial()) {
         return Some(
-            "an administrator sees the rules with `gracchus acl list`, and adds one with `gracchus acl add`",
+            "an administrator can list ACLs with `gracchus acl list` and add one with `gracchus acl add`",
         );
     }
     match client_error.code()? {
-        ErrorCode::SecurityDisabled => Some("ACLs take authorizer.class.name on every node"),
+        ErrorCode::SecurityDisabled => Some("ACLs require authorizer.class.name on every node"),
         ErrorCode::DelegationTokenAuthDisabled => {
-            Some("tokens take delegation.token.secret.key on every node")
+            Some("delegation tokens require delegation.token.secret.key on every node")
         }
         ErrorCode::DelegationTokenRequestNotAllowed => {
-            Some("tokens are for those who have logged in, and not with a token")
+            Some("token requests require an authenticated connection that does not itself use a delegation \
+                 token")
         }
-        ErrorCode::UnknownTopicOrPartition => Some("`gracchus topic list` names the topics there are"),
-        ErrorCode::TopicAlreadyExists => Some("--if-not-exists takes an existing topic for success"),
-        ErrorCode::NonEmptyGroup => Some("stop the members of the group first"),
-        ErrorCode::InvalidReplicationFactor => Some("a cluster holds no more copies than it has brokers"),
+        ErrorCode::UnknownTopicOrPartition => Some("list topics with `gracchus topic list`"),
+        ErrorCode::TopicAlreadyExists => Some("add --if-not-exists to succeed if the topic already exists"),
+        ErrorCode::NonEmptyGroup => Some("stop the group's members first"),
+        ErrorCode::InvalidReplicationFactor => Some("the replication factor cannot exceed the number of brokers"),
         ErrorCode::UnknownMemberId | ErrorCode::RebalanceInProgress => {
-            Some("offsets of a group can be set only while it has no members")
+            Some("a group's offsets can be reset only while it has no active members")
         }
         _ => None,
     }

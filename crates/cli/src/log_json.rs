@@ -13,7 +13,7 @@ pub(crate) fn is_chosen() -> bool {
         "json" => true,
         "" | "text" => false,
         other => {
-            eprintln!("ignoring `{other}` in {VARIABLE}: it is neither text nor json");
+            eprintln!("ignoring `{other}` in {VARIABLE}: expected text or json");
             false
         }
     }

@@ -16,7 +16,7 @@ const MILLISECONDS_FROM: i64 = 100_000_000_000;
 
 /// What to add where an offset is too high, if it is high enough for a time since 2001 that lacks its `@`.
 pub(crate) fn hint_for_offset(offset: i64) -> Option<String> {
-    (offset >= 1_000_000_000).then(|| format!("a time is written with @, as @{offset}"))
+    (offset >= 1_000_000_000).then(|| format!("for a timestamp, write @{offset}"))
 }
 
 /// Reads a period, `30m`, `1h30m` or `7d`, as milliseconds. A day has 24 hours.

@@ -53,7 +53,7 @@ pub(crate) fn check_against<'a>(keys: impl Iterator<Item = &'a String>, known: &
     for key in unknown.iter().take(WARNINGS_MAX) {
         // A stray line of a password or a private key is parsed as a key too.
         let described = describe(key, &known).unwrap_or_else(|| {
-            "a line that is not a setting; a value on several lines needs `\\` at each line end".to_owned()
+            "a line that is not a property; a multi-line value needs `\\` at the end of each line".to_owned()
         });
         eprintln!("warning: ignoring {described}");
     }

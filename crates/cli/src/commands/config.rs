@@ -20,26 +20,27 @@ use crate::{exit, output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ConfigCommand {
-    /// Say everything that is wrong with a configuration, what of it does nothing, and where it leaves a node open
+    /// Validate a configuration: report errors, ignored keys and unsecured listeners
     Check(CheckArgs),
-    /// Show settings as they hold in a running cluster
+    /// Show the effective configuration in a running cluster
     Describe(settings::DescribeArgs),
-    /// Change settings of a running cluster
+    /// Set dynamic configuration overrides
     Set(settings::SetArgs),
-    /// Take settings back that somebody has set in a running cluster
+    /// Delete dynamic configuration overrides
     Unset(settings::UnsetArgs),
-    /// Say what a setting does, what it takes, where its value comes from, and when a change holds
+    /// Explain a configuration key: its purpose, valid values, source and update mode
     Explain(settings::ExplainArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// The node's server.properties; read as `gracchus server` reads it, with the KAFKA_ variables. Without it, the environment alone
+    /// The node's server.properties, combined with `KAFKA_*` variables as in `gracchus server` [default: the
+    /// environment only]
     file: Option<PathBuf>,
-    /// A setting instead of the file's; may be given several times
+    /// Override a configuration key of the file; repeatable
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = key_value)]
     overrides: Vec<(String, String)>,
-    /// Mend the file so that a node starts from it; lines that do not hold any more stay as comments
+    /// Fix the file so that a node can start from it; replaced lines are kept as comments
     #[arg(long, requires = "file")]
     fix: bool,
 }
@@ -84,7 +85,7 @@ fn report(path: Option<&Path>, given: &Given, review: &Review) -> String {
     }
     if !review.idle.is_empty() {
         say(format!(
-            "without effect in this version: {}",
+            "no effect in this version: {}",
             review.idle.join(", ")
         ));
     }
@@ -103,7 +104,7 @@ fn report(path: Option<&Path>, given: &Given, review: &Review) -> String {
         Ok(config) => {
             let dirs = output::joined(config.log_dirs.iter().map(|dir| dir.display()), ", ");
             let (id, told) = (config.node_id, output::joined(&config.advertised, ", "));
-            format!("{file} describes node {id}: clients are told {told}, data is in {dirs}")
+            format!("{file} is valid: node {id}, advertised listeners {told}, log directories {dirs}")
         }
         Err(_) if path.is_some_and(|path| can_mend(path, given)) => {
             format!("{file} is not a valid configuration; --fix corrects some errors")
@@ -135,7 +136,7 @@ fn not_formatted(file: &Path, config: &NodeConfig) -> Option<String> {
             Recipe::of(config).words(file)
         )),
         (false, false) => Some(format!(
-            "not formatted, as others are: {names}; is it missing or not mounted?"
+            "not formatted, unlike the other log directories: {names}; check for a missing or unmounted disk"
         )),
     }
 }
@@ -144,23 +145,23 @@ fn fix(file: &Path, given: &Given) -> anyhow::Result<()> {
     let content = read_file(file)?;
     let mended = given.mend(&content);
     if mended.content != content {
-        replace(file, &mended.content).with_context(|| format!("{} cannot be written", file.display()))?;
+        replace(file, &mended.content).with_context(|| format!("cannot write {}", file.display()))?;
     }
     for change in &mended.changes {
         output::line(&match change.contains('=') {
-            true => format!("now {change}"),
-            false => format!("taken out: {change}"),
+            true => format!("set {change}"),
+            false => format!("removed {change}"),
         })?;
     }
     if mended.left.is_empty() {
         eprintln!(
-            "`gracchus config check {}` tells what is ignored, and what has to be formatted first",
+            "run `gracchus config check {}` to see ignored keys and unformatted directories",
             file.display()
         );
-        return output::line(&format!("a node starts from {}", file.display()));
+        return output::line(&format!("{} is valid", file.display()));
     }
     for mistake in &mended.left {
-        output::line(&format!("left for you: {}", given.located(mistake)))?;
+        output::line(&format!("fix manually: {}", given.located(mistake)))?;
     }
     Err(Exit(exit::USAGE).into())
 }

@@ -20,7 +20,7 @@ pub(super) fn deletion(what: &str) -> anyhow::Result<()> {
     if io::stdin().is_terminal() && io::stderr().is_terminal() {
         anyhow::ensure!(
             ask(&format!("permanently delete {what}?"))?,
-            "nothing was deleted; --yes skips the question"
+            "nothing was deleted; --yes skips the confirmation"
         );
     }
     Ok(())

@@ -31,50 +31,51 @@ const LAST_WRITE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 pub(crate) struct ConsumeArgs {
-    /// The topics to read
+    /// Topics to consume
     #[arg(required = true)]
     topics: Vec<String>,
-    /// Share the work with the other members of this group, and go on where it was. -X group.protocol=consumer chooses
-    /// the protocol of KIP-848
+    /// Join this consumer group and resume from its committed offsets. -X group.protocol=consumer selects the
+    /// KIP-848 protocol
     #[arg(short, long)]
     group: Option<String>,
-    /// The group is a share group: its members take records one by one from the same partitions, and accept each once it
-    /// is printed. Where it begins and what it sees are its settings share.auto.offset.reset and share.isolation.level.
-    /// Takes no filters
+    /// Treat the group as a share group, and accept each record once it is printed. The group's
+    /// share.auto.offset.reset and share.isolation.level set the start offset and isolation level. Cannot be
+    /// combined with filters
     #[arg(long, requires = "group", conflicts_with_all = ["from_beginning", "committed"])]
     share: bool,
-    /// With --share: give records back to the group instead, and end when the first comes again. That takes up to two
-    /// of a record's deliveries; after share.delivery.count.limit of them, 5 by default, the group gives it up
+    /// With --share: release records instead of accepting them, and exit at the first redelivery. This uses
+    /// up to two delivery attempts per record; the group archives a record after share.delivery.count.limit
+    /// attempts (default 5)
     #[arg(long, requires = "share", conflicts_with = "reject")]
     release: bool,
-    /// With --share: reject records instead
+    /// With --share: reject records instead of accepting them
     #[arg(long, requires = "share")]
     reject: bool,
-    /// Begin with the first record there is; in a group, where it has no offset yet
+    /// Start at the earliest offset; in a group, only for partitions without a committed offset
     #[arg(short, long, conflicts_with = "offset")]
     from_beginning: bool,
-    /// Begin at earliest, latest, an offset, -N for the last N records of each partition, or a time: -15m, 14:30,
-    /// 2026-12-17T14:30, @SECONDS
+    /// Start position: earliest, latest, an offset, -N for the last N records of each partition, or a time:
+    /// -15m, 14:30, 2026-12-17T14:30, @SECONDS
     #[arg(
         long,
-        value_name = "WHERE",
+        value_name = "POSITION",
         allow_hyphen_values = true,
         conflicts_with = "group"
     )]
     offset: Option<String>,
-    /// Read this partition only; may be given several times
+    /// Consume only this partition; repeatable
     #[arg(short, long, value_name = "N", conflicts_with = "group")]
     partition: Vec<i32>,
-    /// End after this many records
+    /// Exit after this many records
     #[arg(short = 'n', long, value_name = "N")]
     max: Option<u64>,
-    /// End when no record came for this many seconds
+    /// Exit if no record arrives for this many seconds
     #[arg(short, long, value_name = "SECONDS")]
     timeout: Option<f64>,
-    /// End at what is the end of the partitions now; begins with the first record, unless --offset says where
+    /// Exit at the current end of the partitions; starts at the earliest offset unless --offset is set
     #[arg(short = 'e', long, conflicts_with = "group")]
     until_end: bool,
-    /// End at records of this time: -15m, 14:30, 2026-12-17T14:30, @SECONDS
+    /// Exit at this record timestamp: -15m, 14:30, 2026-12-17T14:30, @SECONDS
     #[arg(
         long,
         value_name = "TIME",
@@ -84,7 +85,8 @@ pub(crate) struct ConsumeArgs {
     until: Option<String>,
     #[command(flatten)]
     filter: FilterArgs,
-    /// Leave out records of transactions that are open or were aborted; -e and --until end before the first open one
+    /// Skip records of open and aborted transactions (`read_committed`); -e and --until stop at the last
+    /// stable offset
     #[arg(long)]
     committed: bool,
     /// Print keys
@@ -99,10 +101,10 @@ pub(crate) struct ConsumeArgs {
     /// Print timestamps
     #[arg(short = 'T', long)]
     timestamps: bool,
-    /// Print a table, a line a record
+    /// Print a table with one row per record
     #[arg(long, conflicts_with_all = ["keys", "headers", "offsets", "timestamps", "format"])]
     table: bool,
-    /// Print by a template: %t topic, %p partition, %o offset, %T timestamp, %h headers, %k key, %v value, \n, \t
+    /// Output template: %t topic, %p partition, %o offset, %T timestamp, %h headers, %k key, %v value, \n, \t
     #[arg(long, value_name = "TEMPLATE", conflicts_with_all = ["keys", "headers", "offsets", "timestamps"])]
     format: Option<String>,
     #[command(flatten)]
@@ -168,7 +170,7 @@ pub(crate) async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
     match tally.ended {
         // Who set no end could reach none.
         Ended::Stopped(code) if limits.max.is_some() || limits.ends.is_some() => Err(Exit(code).into()),
-        Ended::Done if !offline.is_empty() => anyhow::bail!("not all was read: {}", offline.join("; ")),
+        Ended::Done if !offline.is_empty() => anyhow::bail!("some partitions were not read: {}", offline.join("; ")),
         Ended::Done if tally.records == 0 && limits.ends.is_some() => {
             args.say_that_nothing_is_there(filter.seen.records);
             Ok(())
@@ -196,7 +198,7 @@ pub(crate) async fn close(consumer: Consumer, outcome: &anyhow::Result<Tally>) -
         Ok(closed) => Ok(closed?),
         Err(_) if matches!(outcome, Ok(tally) if tally.records == 0) => Ok(()),
         Err(_) => anyhow::bail!(
-            "the group's offsets could not be committed in time: its next member reads some records again"
+            "timed out committing the group's offsets; some records will be consumed again"
         ),
     }
 }
@@ -222,9 +224,9 @@ impl ConsumeArgs {
     /// Reads in a share group.
     async fn share(&self, limits: &Limits, template: &Template) -> anyhow::Result<()> {
         if !self.filter.is_empty() {
-            let why = "--share takes no --grep, --key, --header or --where: a member has to accept, release or reject every \
-                       record it is given, and those that do not fit would be used up unseen; without --share and --group \
-                       they search the topic and take nothing";
+            let why = "--share cannot be used with --grep, --key, --header or --where: a share consumer \
+                 must acknowledge every record, so records that do not match would be consumed without \
+                 being shown; omit --share and --group to search the topic";
             return Err(Usage(why.to_owned()).into());
         }
         let mut config = ShareConsumerConfig {
@@ -267,7 +269,7 @@ impl ConsumeArgs {
     fn until_time(&self) -> Result<Option<Moment>, Usage> {
         let read = |text: &str| {
             let moment = Moment::parse(text.strip_prefix('@').unwrap_or(text));
-            moment.ok_or_else(|| Usage(format!("`{text}` is no time; expected {}", times::EXPECTED)))
+            moment.ok_or_else(|| Usage(format!("invalid time `{text}`; expected {}", times::EXPECTED)))
         };
         self.until.as_deref().map(read).transpose()
     }
@@ -308,7 +310,7 @@ impl ConsumeArgs {
                 .collect();
             let found = |wanted: &&i32| chosen.iter().any(|partition| partition.partition == **wanted);
             if let Some(missing) = self.partition.iter().find(|wanted| !found(wanted)) {
-                anyhow::bail!("topic {topic} has no partition {missing}; it has {}", all.len());
+                anyhow::bail!("partition {topic}-{missing} does not exist (partition count: {})", all.len());
             }
             partitions.extend(chosen);
         }
@@ -332,8 +334,8 @@ impl ConsumeArgs {
         if let Some(ends) = limits.ends.as_mut().filter(|_| self.committed) {
             for (partition, offset) in keep_stable(client, ends).await? {
                 eprintln!(
-                    "note: {partition} is read only up to offset {offset}, where a transaction is open; `gracchus txn list \
-                     --open` or `--hanging` shows it"
+                    "note: reading {partition} only up to offset {offset}, where a transaction is open; see \
+                     `gracchus txn list --open` or `--hanging`"
                 );
             }
         }
@@ -356,7 +358,7 @@ impl ConsumeArgs {
             .as_deref()
             .map_or("the end of".to_owned(), |until| format!("{until} in"));
         match records_read {
-            0 => eprintln!("no records: there is nothing from there to {end} {topics}"),
+            0 => eprintln!("no records from the start position to {end} {topics}"),
             _ => eprintln!("0 of {} matched", counted(records_read, "record")),
         }
     }
@@ -367,16 +369,17 @@ impl ConsumeArgs {
             let topics = self.topics.join(", ");
             if let Some(group) = &self.group {
                 let remedy = match self.share {
-                    true => "its setting share.auto.offset.reset=earliest",
+                    true => "the group's share.auto.offset.reset=earliest",
                     false => "-f",
                 };
                 eprintln!(
-                    "waiting for records of {topics} that group {group} has not read; where it has read none, for new \
-                     ones ({remedy} reads what is there already); Ctrl-C ends"
+                    "waiting for records in {topics} from the offsets of group {group}; partitions without \
+                     an offset start at the end (use {remedy} to read existing records); press Ctrl-C to \
+                     stop"
                 );
                 return;
             }
-            eprintln!("waiting for new records of {topics}; -f reads what is there already, Ctrl-C ends");
+            eprintln!("waiting for new records in {topics} (use -f to read existing records); press Ctrl-C to stop");
         }
     }
 }
@@ -396,7 +399,7 @@ impl Begin {
     pub(crate) fn parse(text: &str) -> Result<Begin, String> {
         let wrong = || {
             format!(
-                "`{text}` is no place to begin; expected earliest, latest, an offset, -N, or a time: {}",
+                "invalid start position `{text}`; expected earliest, latest, an offset, -N, or a time: {}",
                 times::EXPECTED
             )
         };
@@ -441,7 +444,7 @@ impl Begin {
                 end.into_iter().map(from).collect()
             }
             Begin::Time(time) => {
-                eprintln!("from {} on", time.shown());
+                eprintln!("starting at {}", time.shown());
                 for partition in partitions {
                     consumer.seek_to_time(partition, time.0)?;
                 }
@@ -467,7 +470,7 @@ async fn leave_out_offline(
     let mut offline = Vec::new();
     partitions.retain(|partition| match found.remove(partition) {
         Some(Err(error)) => {
-            eprintln!("note: {partition} is left out: {error}");
+            eprintln!("note: skipping {partition}: {error}");
             offline.push(format!("{partition}: {error}"));
             false
         }
@@ -500,10 +503,10 @@ fn within(
         let hint = times::hint_for_offset(wanted)
             .map(|hint| format!("; {hint}"))
             .unwrap_or_default();
-        anyhow::bail!("there is no offset {wanted} yet: {}{hint}", notes.join(", "));
+        anyhow::bail!("offset {wanted} is out of range: {}{hint}", notes.join(", "));
     }
     for note in notes {
-        eprintln!("note: {note}; it is read from the nearest");
+        eprintln!("note: {note}; starting at the nearest offset");
     }
     Ok(from)
 }
@@ -729,7 +732,7 @@ mod tests {
         }
         for bad in ["", "soon", "@soon", "-x", "--5", "1.5"] {
             assert!(
-                Begin::parse(bad).unwrap_err().contains("no place to begin"),
+                Begin::parse(bad).unwrap_err().contains("invalid start position"),
                 "{bad}"
             );
         }
@@ -748,7 +751,7 @@ mod tests {
         let error = within(21, &first, &end).unwrap_err().to_string();
         assert_eq!(
             error,
-            "there is no offset 21 yet: t-0 has offsets 0 to 4, t-1 has offsets 8 to 19"
+            "offset 21 is out of range: t-0 has offsets 0 to 4, t-1 has offsets 8 to 19"
         );
     }
 }

@@ -62,7 +62,7 @@ pub(crate) async fn read(
         Ok(closed) => closed?,
         Err(_) if records == 0 => {}
         Err(_) => {
-            anyhow::bail!("the last records could not be acknowledged in time: the group gets them again")
+            anyhow::bail!("timed out acknowledging the last records; they will be redelivered")
         }
     }
     Ok(Tally { records, ended })
@@ -113,8 +113,8 @@ async fn read_to_limit(
         }
         if has_repeat {
             eprintln!(
-                "note: ended where the released records came again; both deliveries count toward the group's \
-                 share.delivery.count.limit"
+                "note: stopped at the first redelivery of a released record; both deliveries count toward \
+                 the group's share.delivery.count.limit"
             );
             break;
         }

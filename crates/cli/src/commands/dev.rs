@@ -58,34 +58,34 @@ const LEFT_BY_FORMAT: [&str; 4] = [
 
 #[derive(Clone, Debug, Args)]
 pub(crate) struct DevArgs {
-    /// The port to serve; 0 for any that is free [default: 9092]
+    /// Port to listen on; 0 picks a free port [default: 9092]
     #[arg(short, long)]
     port: Option<u16>,
-    /// The address to serve; 0.0.0.0 for every one of this machine, as a container needs it [default: localhost]
+    /// Address to listen on; use 0.0.0.0 for all interfaces, as in a container [default: localhost]
     #[arg(long)]
     host: Option<String>,
-    /// The folder for all data; made and formatted when it is empty or not there [default: ./gracchus-data]
-    #[arg(short, long, value_name = "FOLDER")]
+    /// Data directory; created and formatted if it is missing or empty [default: ./gracchus-data]
+    #[arg(short, long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Keep nothing: all data is in a folder of its own that goes with the broker
+    /// Use a temporary data directory that is deleted on exit
     #[arg(long, conflicts_with = "data_dir")]
     ephemeral: bool,
-    /// Make topics and write records from a file of JSON lines, where the topics are not there yet: `{"topic": "orders",
-    /// "partitions": 3, "configs": {}}` makes one, and what `gracchus consume -o json` prints is a record. All of it is
-    /// there when the line `serving` comes
+    /// Create missing topics and produce their records from a JSON Lines file. A line is either a topic,
+    /// `{"topic": "orders", "partitions": 3, "configs": {}}`, or a record as printed by `gracchus consume -o
+    /// json`. Seeding completes before the `serving` line is printed
     #[arg(long, value_name = "FILE")]
     seed: Option<PathBuf>,
-    /// The port of the console, the schema registry and the REST proxy, on this machine alone unless web.insecure is set;
-    /// 0 for any that is free [default: 8080, or any that is free]
+    /// Port of the console, schema registry and REST proxy; loopback only unless web.insecure is set; 0 picks
+    /// a free port [default: 8080, or a free port]
     #[arg(long, value_name = "PORT")]
     console_port: Option<u16>,
-    /// Serve none of those three
+    /// Disable the console, schema registry and REST proxy
     #[arg(long, conflicts_with = "console_port")]
     no_console: bool,
     /// Serve /metrics and the health probes on this port of --host
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     metrics_port: Option<u16>,
-    /// A setting of the node under Kafka's name; may be given several times
+    /// Override a Kafka configuration key of the node; repeatable
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = crate::args::key_value)]
     overrides: Vec<(String, String)>,
 }
@@ -97,13 +97,13 @@ pub(crate) fn run(args: &DevArgs) -> anyhow::Result<()> {
         return serve(args, seed);
     }
     if args.overrides("log.dirs") || args.overrides("log.dir") {
-        let text = "--ephemeral and --override log.dirs both say where the data is; give one of them";
+        let text = "--ephemeral cannot be used with --override log.dirs";
         return Err(Usage(text.to_owned()).into());
     }
     let folder = tempfile::Builder::new()
         .prefix("gracchus-")
         .tempdir()
-        .context("no folder for the data can be made")?;
+        .context("cannot create a temporary data directory")?;
     let args = DevArgs {
         data_dir: Some(folder.path().join("data")),
         ..args.clone()
@@ -173,7 +173,7 @@ impl DevArgs {
         if let Some(own) = own {
             if let Some(id) = given.cluster_id().filter(|id| *id != own.cluster_id) {
                 tracing::warn!(
-                    "cluster id {id} of the environment is ignored: the data belongs to cluster {}",
+                    "ignoring cluster id {id} from the environment: the data directory belongs to cluster {}",
                     own.cluster_id
                 );
             }
@@ -208,8 +208,8 @@ impl DevArgs {
         let roles = self.overrides.iter().rfind(|(key, _)| key == "process.roles");
         if let Some((_, role @ ("broker" | "controller"))) = roles.map(|(key, role)| (key, role.trim())) {
             return Err(Usage(format!(
-                "--override: process.roles={role}: `gracchus dev` is broker and controller in one; see `gracchus cluster \
-                 up` for more nodes"
+                "--override: process.roles={role} is not supported: `gracchus dev` runs a combined broker \
+                 and controller; use `gracchus cluster up` for multiple nodes"
             )));
         }
         self.choose_folder(&mut given)?;
@@ -224,7 +224,7 @@ impl DevArgs {
                 .get(key)
                 .filter(|copies| copies.parse::<i64>().is_ok_and(|n| n > 1))
             {
-                tracing::warn!("{key}={copies} counts as 1: `gracchus dev` is one node");
+                tracing::warn!("using 1 instead of {key}={copies}: `gracchus dev` runs a single node");
             }
             if given.get(key).is_none_or(|copies| copies.parse::<i64>().is_ok()) {
                 given.set(key, "1", Origin::Chosen);
@@ -253,11 +253,11 @@ impl DevArgs {
         let is_overridden = self.overrides("log.dirs") || self.overrides("log.dir");
         match &self.data_dir {
             Some(_) if is_overridden => {
-                let text = "--data-dir and --override log.dirs both say where the data is; give one of them";
+                let text = "--data-dir cannot be used with --override log.dirs";
                 Err(Usage(text.to_owned()))
             }
             Some(folder) if folder.to_string_lossy().contains(',') => Err(Usage(format!(
-                "--data-dir {}: a folder with a comma in its name cannot be in log.dirs; choose another",
+                "invalid --data-dir {}: a path in log.dirs cannot contain a comma",
                 folder.display()
             ))),
             Some(folder) => {
@@ -266,7 +266,7 @@ impl DevArgs {
                     .origin("log.dirs")
                     .filter(|_| given.get("log.dirs") != Some(&folder))
                 {
-                    tracing::warn!("{origin} is ignored: the command line puts the data in {folder}");
+                    tracing::warn!("ignoring {origin}: --data-dir sets the data directory to {folder}");
                 }
                 given.set("log.dirs", folder, Origin::Flag("--data-dir"));
                 Ok(())
@@ -287,15 +287,15 @@ impl DevArgs {
             (None, None) => None,
         };
         if let Some(flag) = flag.filter(|_| self.overrides("listeners")) {
-            let text = format!("{flag} and --override listeners both say what to serve; give one of them");
+            let text = format!("{flag} cannot be used with --override listeners");
             return Err(Usage(text));
         }
         if let (Some(flag), Some(name), Some(origin)) =
             (flag, secured_listener(given), given.origin("listeners"))
         {
             return Err(Usage(format!(
-                "{flag} would replace the secured listener {name} of {origin} with one that has no authentication; \
-                 leave out --host and --port, or unset the variable"
+                "{flag} would replace the secured listener {name} from {origin} with an unauthenticated \
+                 one; omit --host and --port, or unset the variable"
             )));
         }
         if flag.is_some() || given.get("listeners").is_none() {
@@ -323,7 +323,7 @@ impl DevArgs {
                 return Err(Usage(format!("--console-port: {why}")).into());
             }
             Err(why) => {
-                tracing::warn!("there is no console: {why}");
+                tracing::warn!("console disabled: {why}");
                 return Ok(ports);
             }
         }
@@ -334,7 +334,8 @@ impl DevArgs {
         let is_taken = DevArgs::needs_console_port(config);
         if is_taken && self.console_port.is_none() {
             tracing::warn!(
-                "the node listens on port {}, so the console takes a free one; see --console-port and --metrics-port",
+                "the node listens on port {}, so the console uses a free port instead; see --console-port \
+                 and --metrics-port",
                 super::web::PORT
             );
         }
@@ -377,22 +378,22 @@ impl DevArgs {
         let (host, port) = (self.host(), self.port.unwrap_or(PORT));
         match error {
             BindError::InUse { holder, .. } => anyhow::anyhow!(
-                "port {port} of {host} is in use by {holder}; stop that, or choose another with --port (0 for any that \
-                 is free)"
+                "port {port} on {host} is in use by {holder}; stop it, or choose another port with --port \
+                 (0 picks a free port)"
             ),
             BindError::Resolve { error, .. } => {
                 anyhow::anyhow!(
-                    "{host} cannot be resolved ({error}); name an address of this machine with --host"
+                    "cannot resolve {host} ({error}); specify a local address with --host"
                 )
             }
             BindError::Forbidden { .. } => {
                 anyhow::anyhow!(
-                    "port {port} is for root only, as those below 1024 are; choose another with --port"
+                    "port {port} requires root, like all ports below 1024; choose another port with --port"
                 )
             }
             BindError::Other { error, .. } => {
                 anyhow::anyhow!(
-                    "{host}:{port} cannot be served ({error}); choose others with --host and --port"
+                    "cannot listen on {host}:{port} ({error}); choose another address with --host and --port"
                 )
             }
         }
@@ -425,7 +426,7 @@ impl DevArgs {
             let is_told_here = config.advertised.iter().all(|told| told.host == HOST);
             let is_known = |host: &str| host == self.host() || host == address.ip().to_string();
             if !is_told_here && config.advertised.iter().any(|told| !is_known(&told.host)) {
-                elsewhere = format!("; clients are told {}", joined(&config.advertised, ", "));
+                elsewhere = format!("; advertised listeners: {}", joined(&config.advertised, ", "));
             }
             if address.ip().is_unspecified() && is_told_here {
                 elsewhere = format!(
@@ -445,15 +446,15 @@ impl DevArgs {
             .chain(metrics)
             .map(|line| line + "\n")
             .collect();
-        let did = if is_new { "made and formatted" } else { "opened" };
+        let did = if is_new { "created and formatted" } else { "opened" };
         let flag = match server == format!("{HOST}:{PORT}") {
             true => String::new(),
             false => format!(" -b {server}"),
         };
         format!(
-            "{did} {dirs}\nserving {server}{elsewhere}; Ctrl-C stops\n{web}\ntry in another terminal:\n  {name} \
-             topic create orders --partitions 3{flag}\n  echo hello | {name} produce orders{flag}\n  {name} consume \
-             orders --from-beginning{flag}\n"
+            "{did} {dirs}\nserving {server}{elsewhere}; Ctrl-C stops\n{web}\ntry in another terminal:\n  \
+             {name} topic create orders --partitions 3{flag}\n  echo hello | {name} produce orders{flag}\n  \
+             {name} consume orders --from-beginning{flag}\n"
         )
     }
 }
@@ -543,8 +544,9 @@ fn format_if_empty(config: &NodeConfig, given: &Given) -> anyhow::Result<bool> {
         .filter(|_| new.contains(&&config.metadata_log_dir))
     {
         anyhow::bail!(
-            "{} is of a node that has its metadata elsewhere, and {metadata_dir} is empty; name the folders of one node, \
-             that of the metadata first, or choose an empty one with --data-dir",
+            "{} belongs to an existing node, but the metadata log directory {metadata_dir} is empty; list \
+             the directories of one node with the metadata log directory first, or choose an empty \
+             directory with --data-dir",
             other.display()
         );
     }
@@ -576,15 +578,16 @@ fn check_empty(folder: &Path) -> anyhow::Result<()> {
     let held = match std::fs::read_dir(folder) {
         Ok(held) => held,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-        Err(error) => anyhow::bail!("{shown} cannot be used: {error}; choose another with --data-dir"),
+        Err(error) => anyhow::bail!("cannot use {shown}: {error}; choose another directory with --data-dir"),
     };
     for entry in held {
         let name = entry
-            .with_context(|| format!("the folder {shown} cannot be read"))?
+            .with_context(|| format!("cannot read directory {shown}"))?
             .file_name();
         if !LEFT_BY_FORMAT.iter().any(|left| name == *left) {
             anyhow::bail!(
-                "{shown} holds something, but no broker's data (meta.properties); choose another with --data-dir"
+                "{shown} is not empty and is not a log directory (no meta.properties); choose another \
+                 directory with --data-dir"
             );
         }
     }
@@ -715,15 +718,15 @@ mod tests {
     #[test]
     fn what_cannot_be_combined_is_refused_with_what_to_do() {
         let refused = [
-            (&["-d", "x", "--override", "log.dirs=y"][..], "give one of them"),
-            (&["-d", "x", "--override", "log.dir=y"], "give one of them"),
+            (&["-d", "x", "--override", "log.dirs=y"][..], "cannot be used with --override"),
+            (&["-d", "x", "--override", "log.dir=y"], "cannot be used with --override"),
             (
                 &["-p", "1", "--override", "listeners=PLAINTEXT://:2"],
-                "give one of them",
+                "cannot be used with --override",
             ),
             (
                 &["--host", "h", "--override", "listeners=PLAINTEXT://:2"],
-                "give one of them",
+                "cannot be used with --override",
             ),
             (&["-d", "a,b"], "comma"),
             (&["--host", "a b"], "--host: listeners"),
@@ -765,7 +768,7 @@ mod tests {
         assert_eq!(more.unwrap().cluster_id, data.unwrap().cluster_id);
         let refused = format_if_empty(&dirs(&path("other"), &data_dir)).unwrap_err();
         assert!(
-            refused.to_string().contains("that of the metadata first"),
+            refused.to_string().contains("metadata log directory first"),
             "{refused}"
         );
         assert!(!Path::new(&path("other")).exists());

@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use crate::output::{harmless, joined};
 
-pub(super) const OPERATORS: &str = "--where takes PATH, PATH=TEXT or PATH~REGEX, without quotes or blanks around \
-    the parts, and is repeated for several conditions";
+pub(super) const OPERATORS: &str = "--where accepts PATH, PATH=TEXT or PATH~REGEX, without quotes or spaces \
+     around the parts; repeat it for multiple conditions";
 
 /// How many field names a message suggests.
 const NAMES_MAX: usize = 20;
@@ -71,7 +71,7 @@ impl FieldCounts {
                 None => format!("top-level fields include {}", joined(names, ", ")),
             };
             return Some(Finding {
-                message: format!("field `{path}` is in none of the records read; {hint}"),
+                message: format!("field `{path}` not found in any record read; {hint}"),
                 // `--where error` asks whether the field exists.
                 is_error: !(is_plain && self.condition.is_empty()),
             });
@@ -82,7 +82,8 @@ impl FieldCounts {
         {
             return Some(Finding {
                 message: format!(
-                    "`{path}` is an array or an object; name a part of it, or search it with `{path}~{operand}`"
+                    "`{path}` is an array or an object; specify an element or field of it, or search it \
+                     with `{path}~{operand}`"
                 ),
                 is_error: true,
             });

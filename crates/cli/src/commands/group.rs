@@ -22,25 +22,25 @@ use crate::times::Moment;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum GroupCommand {
-    /// Name all groups
+    /// List groups
     List(ListArgs),
-    /// Show a group's members, and how far it is in each partition
+    /// Show a group's members, offsets and lag
     Describe(DescribeArgs),
-    /// Move a group that has no members to other offsets: shows the plan, and --execute does it
+    /// Reset the offsets of an inactive group; a dry run without --execute
     #[command(visible_alias = "reset")]
     ResetOffsets(ResetArgs),
-    /// Delete groups that have no members, with their offsets: shows the plan, and --execute does it
+    /// Delete inactive groups and their offsets; a dry run without --execute
     Delete(DeleteArgs),
-    /// Delete a group's offsets of topics that it reads no more: shows the plan, and --execute does it
+    /// Delete a group's offsets for topics that it no longer consumes; a dry run without --execute
     DeleteOffsets(DeleteOffsetsArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
-    /// Only groups in this state, such as stable or empty; may be given several times
+    /// Only groups in this state, such as stable or empty; repeatable
     #[arg(long)]
     state: Vec<String>,
-    /// Only groups of this type; may be given several times
+    /// Only groups of this type; repeatable
     #[arg(long = "type", value_name = "TYPE", ignore_case = true, value_parser = ["classic", "consumer", "share", "streams"])]
     types: Vec<String>,
     #[command(flatten)]
@@ -49,7 +49,7 @@ pub(crate) struct ListArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DescribeArgs {
-    /// The groups' ids
+    /// Group ids
     #[arg(required = true)]
     groups: Vec<String>,
     #[command(flatten)]
@@ -58,25 +58,26 @@ pub(crate) struct DescribeArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ResetArgs {
-    /// The group's id
+    /// Group id
     group: String,
-    /// A topic, or some of its partitions as TOPIC:0,1; may be given several times [default: all partitions of the
-    /// topics that it has offsets of; of a streams group, of its source topics]
+    /// Topic, or partitions as TOPIC:0,1; repeatable [default: all partitions of the topics with committed
+    /// offsets; for a streams group, of its source topics]
     #[arg(short, long)]
     topic: Vec<String>,
-    /// earliest, latest, an offset, +N or -N to move, or a time: -15m, 14:30, 2026-12-17T14:30, @SECONDS
-    #[arg(long, value_name = "WHERE", allow_hyphen_values = true)]
+    /// Target: earliest, latest, an offset, +N or -N to shift, or a time: -15m, 14:30, 2026-12-17T14:30,
+    /// @SECONDS
+    #[arg(long, value_name = "POSITION", allow_hyphen_values = true)]
     to: String,
-    /// Make a share group, where there is no group of this id yet
+    /// Create the group as a share group if it does not exist
     #[arg(long)]
     share: bool,
-    /// With --execute: move it without asking, even to where no records are
+    /// With --execute: skip the confirmation, even if the target is out of range
     #[arg(short, long)]
     yes: bool,
-    /// Set the offsets, instead of only showing them
+    /// Apply the new offsets [default: dry run]
     #[arg(long)]
     execute: bool,
-    /// Only show the offsets; this is the default
+    /// Only show the new offsets; this is the default
     #[arg(long, conflicts_with = "execute")]
     dry_run: bool,
     #[command(flatten)]
@@ -85,10 +86,10 @@ pub(crate) struct ResetArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArgs {
-    /// The groups' ids
+    /// Group ids
     #[arg(required = true)]
     groups: Vec<String>,
-    /// Delete them, instead of only showing what would go
+    /// Delete the groups [default: dry run]
     #[arg(long)]
     execute: bool,
     #[command(flatten)]
@@ -97,12 +98,12 @@ pub(crate) struct DeleteArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DeleteOffsetsArgs {
-    /// The group's id
+    /// Group id
     group: String,
-    /// A topic, or some of its partitions as TOPIC:0,1; may be given several times
+    /// Topic, or partitions as TOPIC:0,1; repeatable
     #[arg(short, long, required = true)]
     topic: Vec<String>,
-    /// Delete the offsets, instead of only showing them
+    /// Delete the offsets [default: dry run]
     #[arg(long)]
     execute: bool,
     #[command(flatten)]
@@ -123,7 +124,7 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     let groups = client.list_groups(&args.state, &args.types).await?;
     if groups.is_empty() && args.cluster.output == Format::Table {
-        return output::line("there are no such groups; `gracchus consume TOPIC --group NAME` makes one");
+        return output::line("no groups found; `gracchus consume TOPIC --group NAME` creates one");
     }
     let rows = groups::rows(&client, &groups).await?;
     let columns = ["group", "type", "state", "lag"];
@@ -151,7 +152,7 @@ async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
 
 /// Ends a command that has only shown its plan.
 pub(super) fn say_not_executed() {
-    eprintln!("nothing was changed; the same command with --execute does it");
+    eprintln!("dry run: nothing was changed; add --execute to apply");
 }
 
 /// All groups are looked at before the first is deleted.
@@ -161,7 +162,7 @@ async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
         let (group, _) = find(&client, id).await?;
         anyhow::ensure!(
             group.members.is_empty(),
-            "group {id} has members; stop them first"
+            "group {id} has active members; stop them first"
         );
     }
     for group in &args.groups {
@@ -184,8 +185,8 @@ async fn delete(args: DeleteArgs) -> anyhow::Result<()> {
         if !left.is_empty() {
             value["internal_topics"] = json!(left);
             eprintln!(
-                "note: the internal topics of {group} stay, and an application of that name would go on with their state; \
-                 `gracchus topic delete {}` deletes them",
+                "note: the internal topics of group {group} are not deleted, and an application with the \
+                 same id would reuse their state; delete them with `gracchus topic delete {}`",
                 output::harmless(&left.join(" "))
             );
         }
@@ -204,7 +205,8 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
     let (known, offsets) = keeping.offsets(&client, group).await?;
     let meant = keeping.within(known, &scope)?;
     if meant.is_empty() {
-        anyhow::bail!("group {group} has no offsets there; `gracchus group describe {group}` shows its own");
+        anyhow::bail!("group {group} has no committed offsets for these partitions; see `gracchus group describe \
+             {group}`");
     }
     let mut outcomes = BTreeMap::new();
     if args.execute {
@@ -227,7 +229,7 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
         say_not_executed();
     }
     let all: Result<(), _> = outcomes.into_values().collect();
-    all.context("some offsets were kept")
+    all.context("some offsets were not deleted")
 }
 
 async fn reset(args: ResetArgs) -> anyhow::Result<()> {
@@ -245,7 +247,7 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
     let mut plan = of_group(&client, &args.group, keeping, named, &target).await?;
     reset::note_time(&mut plan, &target);
     if let Target::Time(time) = &target {
-        eprintln!("to {}", Moment(*time).shown());
+        eprintln!("resetting to {}", Moment(*time).shown());
     }
     for note in plan.notes.iter().chain(&plan.doubt) {
         eprintln!("note: {note}");
@@ -258,7 +260,7 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
         keeping
             .set(&client, &args.group, &plan.offsets)
             .await
-            .with_context(|| format!("group {} was not moved", args.group))?;
+            .with_context(|| format!("offsets of group {} were not reset", args.group))?;
     }
     let moves = plan.moves();
     let rows = moves.iter().map(|it| {
@@ -272,13 +274,13 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
     let columns = [
         "TOPIC",
         "PARTITION",
-        "BEFORE",
-        if args.execute { "NOW" } else { "WOULD BE" },
+        "OLD OFFSET",
+        if args.execute { "NEW OFFSET" } else { "PLANNED OFFSET" },
     ];
     output::found(args.cluster.output, &columns, rows.collect(), &json!(moves))?;
     match (args.execute, needs_yes) {
-        (true, _) => eprintln!("moved group {}", args.group),
-        (false, true) => eprintln!("nothing was changed; the same command with --execute --yes does it"),
+        (true, _) => eprintln!("reset the offsets of group {}", args.group),
+        (false, true) => eprintln!("dry run: nothing was changed; add --execute --yes to apply"),
         (false, false) => say_not_executed(),
     }
     Ok(())
@@ -287,10 +289,10 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
 /// Asks whether a group is to be moved to where it can hardly be meant to go.
 fn confirm(group: &str) -> anyhow::Result<()> {
     if !io::stdin().is_terminal() {
-        anyhow::bail!("group {group} was not moved because of the note above; --yes resets it anyway");
+        anyhow::bail!("offsets of group {group} were not reset (see the note above); add --yes to reset them anyway");
     }
-    let is_confirmed = super::confirm::ask(&format!("move group {group} all the same?"))?;
-    anyhow::ensure!(is_confirmed, "group {group} was not moved");
+    let is_confirmed = super::confirm::ask(&format!("reset the offsets of group {group} anyway?"))?;
+    anyhow::ensure!(is_confirmed, "offsets of group {group} were not reset");
     Ok(())
 }
 
@@ -309,9 +311,9 @@ fn share(member: &GroupMember) -> String {
     let held = &member.assignment.partitions;
     match member.target.as_ref().map(|target| &target.partitions) {
         _ if member.assignment.epoch == Some(AWAY) => {
-            format!("{} (away; kept until its session ends)", held.len())
+            format!("{} (static member left; assigned until its session expires)", held.len())
         }
-        Some(target) if target != held => format!("{} (moving to {})", held.len(), target.len()),
+        Some(target) if target != held => format!("{} (target: {})", held.len(), target.len()),
         _ => held.len().to_string(),
     }
 }
@@ -319,7 +321,7 @@ fn share(member: &GroupMember) -> String {
 /// What a description says before its partitions.
 fn head(group: &GroupDescription, lag: i64) -> String {
     let assignor = if group.assignor.is_empty() {
-        "none yet"
+        "none"
     } else {
         &output::harmless(&group.assignor)
     };
@@ -333,7 +335,7 @@ fn head(group: &GroupDescription, lag: i64) -> String {
     );
     if let Some((epoch, assigned)) = group.epochs {
         let protocol = &group.protocol_type;
-        page += &format!("{protocol} protocol, epoch {epoch}, assigned for epoch {assigned}\n");
+        page += &format!("{protocol} protocol, group epoch {epoch}, assignment epoch {assigned}\n");
     }
     let members = group.members.iter().map(|member| {
         vec![
@@ -366,8 +368,8 @@ fn page(described: &GroupDescription, group: &Group) -> String {
         cells
     };
     let columns: &[&str] = match group.kind.as_str() {
-        "share" => &["TOPIC", "PARTITION", "START", "LAG", "READERS"],
-        _ => &["TOPIC", "PARTITION", "OFFSET", "END", "LAG", "READ BY"],
+        "share" => &["TOPIC", "PARTITION", "START OFFSET", "LAG", "MEMBERS"],
+        _ => &["TOPIC", "PARTITION", "OFFSET", "END OFFSET", "LAG", "CLIENT"],
     };
     if !group.partitions.is_empty() {
         page += &output::table(columns, group.partitions.iter().map(row).collect());
@@ -384,7 +386,7 @@ fn tasks(group: &Group) -> String {
     let rows = parts
         .iter()
         .map(|(id, part)| vec![id.clone(), cell(&part.reads), cell(&part.changelogs)]);
-    let mut page = output::table(&["SUBTOPOLOGY", "READS", "CHANGELOGS"], rows.collect());
+    let mut page = output::table(&["SUBTOPOLOGY", "SOURCE TOPICS", "CHANGELOGS"], rows.collect());
     let rows = group.members.iter().filter_map(|it| {
         let tasks = it.tasks.as_ref()?;
         let mut cells = vec![
@@ -398,7 +400,7 @@ fn tasks(group: &Group) -> String {
     let rows: Vec<Vec<String>> = rows.collect();
     if !rows.is_empty() {
         page += &output::table(
-            &["MEMBER", "PROCESS", "ENDPOINT", "ACTIVE", "STANDBY", "WARMING UP"],
+            &["MEMBER", "PROCESS", "ENDPOINT", "ACTIVE", "STANDBY", "WARMUP"],
             rows,
         );
     }

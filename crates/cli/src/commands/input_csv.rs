@@ -36,7 +36,7 @@ pub(super) fn objects<'a>(
     let names: Vec<String> = header.fields.iter().map(|name| name.trim().to_owned()).collect();
     if let Some(name) = repeated(&names).iter().find(|name| !name.is_empty()) {
         bail!(
-            "line {}: the header row has the column {name:?} twice",
+            "line {}: duplicate column {name:?} in the header row",
             header.line
         );
     }
@@ -65,7 +65,7 @@ pub(super) fn objects<'a>(
                 field.remove(0);
                 ensure!(
                     !field.starts_with('"'),
-                    "line {}: remove the blank before the opening quote",
+                    "line {}: remove the space before the opening quote",
                     row.line
                 );
             }
@@ -96,7 +96,8 @@ fn object(names: &[String], fields: &[String], source: &Source) -> anyhow::Resul
     if let ([_], [field], None) = (names, fields, source.csv_separator) {
         ensure!(
             !field.contains([';', '\t', '|']),
-            "it seems to have several columns; remove any title above the header, or set --csv-separator"
+            "the row seems to have several columns; remove any title above the header, or set \
+             --csv-separator"
         );
     }
     let columns = names.iter().zip(fields).filter(|(name, _)| !name.is_empty());

@@ -19,14 +19,14 @@ pub(crate) type NumberedLines<'a> = Box<dyn Iterator<Item = Numbered> + 'a>;
 /// What a line of the input is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 pub(super) enum Input {
-    /// A value, or with --key-separator a key and a value
+    /// A value, or a key and a value with --key-separator
     #[default]
     Text,
-    /// A record as `gracchus consume -o json` prints it: with key, headers, timestamp and partition
+    /// A record as printed by `gracchus consume -o json`, with key, headers, timestamp and partition
     Json,
-    /// A row under a header row; the value is a JSON object with a string for each column
+    /// A CSV row, after a header row; the value is a JSON object with a string for each column
     Csv,
-    /// As text, but never decoded or warned about: only LF and CRLF end a line, and every line is a record
+    /// Like text, but without decoding or warnings: only LF and CRLF end a line, and every line is a record
     Raw,
 }
 
@@ -87,12 +87,13 @@ impl Source {
         let looks_like_csv = || self.key_separator.is_none() && sample.is_some_and(input_sample::is_csv);
         if self.has_csv_name || looks_like_csv() {
             return Some(
-                "the input looks like CSV, but each line becomes a record, a header too; -i csv writes a JSON object for each row",
+                "the input looks like CSV, but each line becomes a record, including the header; -i csv \
+                 writes a JSON object for each row",
             );
         }
         match sample.map(input_sample::multiline_json) {
             None => {
-                Some("the input is not UTF-8 text; its bytes are written unchanged, cut at each line feed")
+                Some("the input is not UTF-8 text; its bytes are written unchanged, split at each line feed")
             }
             Some(Some(b'[')) => Some(
                 "the input is one JSON array, but each line becomes a record; `jq -c '.[]'` prints one element per line",
@@ -158,7 +159,8 @@ fn warn_of_mixed_ends(lines: NumberedLines<'_>, warn: fn(&str)) -> NumberedLines
         {
             has_warned = true;
             warn(&format!(
-                "line {number} has a CR, which stays in its record because the input has LF line ends too"
+                "line {number} has a CR, which is kept in the record because the input also has LF line \
+                 endings"
             ));
         }
     }))

@@ -16,19 +16,19 @@ pub(crate) enum LogCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct DumpArgs {
-    /// Files of a data directory, or folders of partitions
+    /// Files or partition directories to dump
     #[arg(required = true)]
     files: Vec<PathBuf>,
-    /// How much of a log to print
+    /// Level of detail
     #[arg(short, long, value_enum, default_value_t)]
     show: Show,
-    /// How to read keys and values [default: by the name of the folder]
+    /// Decoder for keys and values [default: chosen by the directory name]
     #[arg(long, value_enum)]
     decoder: Option<DecoderName>,
-    /// Read at most so many bytes of each log
+    /// Maximum number of bytes to read from each segment
     #[arg(long, value_name = "BYTES")]
     max_bytes: Option<u64>,
-    /// Compare indexes with their logs, and print only what does not agree
+    /// Verify indexes against their segments and print only mismatches
     #[arg(long)]
     verify_indexes: bool,
 }
@@ -36,9 +36,9 @@ pub(crate) struct DumpArgs {
 /// How much of a log is printed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
 enum Show {
-    /// A line of each batch
+    /// One line per batch
     Batches,
-    /// A line of each record too
+    /// One line per batch and per record
     Records,
     /// Records with their keys and values
     #[default]
@@ -121,12 +121,12 @@ pub(crate) fn dump_files(files: &[PathBuf], options: impl Fn(&Path) -> Options) 
     for path in files {
         writeln!(out, "Dumping {}", path.display())?;
         let known = dump_file(path, &options(path), &mut findings, &mut out)
-            .with_context(|| format!("{} cannot be dumped", path.display()))?;
+            .with_context(|| format!("cannot dump {}", path.display()))?;
         if !known {
             out.flush()?;
             // Its name says nothing of its kind; that it is not there is a mistake all the same.
             path.metadata()
-                .with_context(|| format!("{} cannot be dumped", path.display()))?;
+                .with_context(|| format!("cannot dump {}", path.display()))?;
             eprintln!("Ignoring unknown file {}", path.display());
         }
     }

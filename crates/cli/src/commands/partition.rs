@@ -16,26 +16,27 @@ use crate::{exit, output};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PartitionCommand {
-    /// Give partitions back to their preferred leaders, or any leader to those without one
+    /// Run a preferred leader election, or an unclean one for partitions without a leader
     Elect(ElectArgs),
-    /// Move partitions to other brokers or log directories, or give them more or fewer copies
+    /// Reassign partitions to other brokers or log directories, or change their replication factor
     ///
-    /// Clients go on meanwhile, and the brokers throttle the copying by themselves. It waits until all has arrived, and
-    /// says what holds a move up; Ctrl-C ends the waiting, not the moves.
+    /// Partitions stay available, and brokers throttle the replication automatically. The command waits for
+    /// the reassignments to complete and reports what blocks them. Ctrl-C stops waiting but does not cancel
+    /// them.
     Move(Box<MoveArgs>),
-    /// Show the partitions that move: how far each is, and what holds it up
+    /// Show the progress of ongoing reassignments and what blocks them
     Moves(MovesArgs),
-    /// Read every copy of partitions, and say where they are not the same
+    /// Verify that all replicas of each partition hold the same records
     ///
-    /// Ends with 0 when all are, with 3 when some differ or could not be compared.
+    /// Exits with 0 if they do, and 3 if some differ or could not be compared.
     Verify(VerifyArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ElectArgs {
-    /// The partitions, as TOPIC:0,1, or TOPIC:0 [default: all that need a leader]
+    /// Partitions, as TOPIC:0 or TOPIC:0,1 [default: all that need an election]
     partitions: Vec<Chosen>,
-    /// Let a copy that is out of sync lead where no other is left: records that only others have are lost
+    /// Elect an out-of-sync replica if no in-sync replica is available; records that it lacks are lost
     #[arg(long)]
     unclean: bool,
     #[command(flatten)]
@@ -96,10 +97,10 @@ pub(crate) async fn selected(client: &Client, named: &[Selected]) -> anyhow::Res
     for Selected { topic, only } in named {
         anyhow::ensure!(
             found.contains_key(&TopicPartition::new(topic.as_str(), 0)),
-            "there is no topic {topic}; `gracchus topic list` names those that there are"
+            "topic {topic} does not exist; list topics with `gracchus topic list`"
         );
         for partition in only.iter().flat_map(|chosen| &chosen.0) {
-            anyhow::ensure!(found.contains_key(partition), "there is no partition {partition}");
+            anyhow::ensure!(found.contains_key(partition), "partition {partition} does not exist");
         }
     }
     found.retain(|partition, _| {
@@ -162,21 +163,21 @@ impl Elections {
     fn sentence(&self) -> String {
         let mut lines = Vec::new();
         if !self.elected.is_empty() {
-            lines.push(format!("new leaders: {}", self.elected.join(", ")));
+            lines.push(format!("elected leaders for: {}", self.elected.join(", ")));
         }
         if !self.not_needed.is_empty() {
             lines.push(format!(
-                "led by the right one already: {}",
+                "election not needed for: {}",
                 self.not_needed.join(", ")
             ));
         }
         lines.extend(
             self.failed
                 .iter()
-                .map(|(name, why)| format!("{name} has no new leader: {why}")),
+                .map(|(name, why)| format!("election failed for {name}: {why}")),
         );
         match lines.is_empty() {
-            true => "no partition needs another leader".to_owned(),
+            true => "no partition needs an election".to_owned(),
             false => lines.join("\n"),
         }
     }
@@ -230,12 +231,12 @@ mod tests {
         let lines: Vec<_> = sentence.lines().collect();
         assert_eq!(
             lines[..2],
-            ["new leaders: t-0", "led by the right one already: t-1"]
+            ["elected leaders for: t-0", "election not needed for: t-1"]
         );
-        assert!(lines[2].starts_with("t-2 has no new leader: "), "{sentence}");
+        assert!(lines[2].starts_with("election failed for t-2: "), "{sentence}");
         assert_eq!(
             Elections::of(ElectionOutcomes::new()).sentence(),
-            "no partition needs another leader"
+            "no partition needs an election"
         );
     }
 }

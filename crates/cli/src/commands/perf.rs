@@ -27,37 +27,38 @@ const LOOK: Duration = Duration::from_millis(100);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum PerfCommand {
-    /// Write records as fast as can be, or at a rate, and time their acknowledgements
+    /// Measure producer throughput and acknowledgement latency, at full speed or a fixed rate
     Produce(ProduceArgs),
-    /// Read records as fast as can be
+    /// Measure consumer throughput
     Consume(ConsumeArgs),
-    /// Write records at a rate, read them, and time both from the moment each was due
+    /// Measure acknowledgement and end-to-end latency at a fixed rate, from each record's scheduled send time
     Latency(LatencyArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ProduceArgs {
-    /// The topic to write to
+    /// Topic to produce to
     topic: String,
-    /// How many records
+    /// Number of records
     #[arg(short = 'n', long, value_name = "N", default_value_t = 1_000_000)]
     records: u64,
-    /// The bytes of each value
+    /// Value size in bytes
     #[arg(short, long, value_name = "BYTES", default_value_t = 100)]
     size: usize,
-    /// Records a second, timed from the moment each is due [default: as many as can be]
+    /// Records per second; latency counts from each record's scheduled send time [default: unlimited]
     #[arg(short, long, value_name = "N")]
     rate: Option<f64>,
-    /// Give records one of so many keys
+    /// Number of distinct record keys
     #[arg(short, long, value_name = "N")]
     keys: Option<u64>,
-    /// Write in transactions, each committed after so many milliseconds [default: none; 3000 with -X transactional.id]
+    /// Produce in transactions, committing at this interval in milliseconds [default: no transactions; 3000
+    /// with -X transactional.id]
     #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
     transaction_ms: Option<u64>,
     /// Acknowledgements required: all (in-sync replicas), 1 (leader) or 0
     #[arg(long)]
     acks: Option<String>,
-    /// How batches are compressed: none, gzip, snappy, lz4 or zstd
+    /// Compression codec: none, gzip, snappy, lz4 or zstd
     #[arg(short = 'z', long, value_name = "CODEC")]
     compression: Option<String>,
     #[command(flatten)]
@@ -66,17 +67,17 @@ pub(crate) struct ProduceArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ConsumeArgs {
-    /// The topic to read, from its first record on
+    /// Topic to consume from the beginning
     topic: String,
-    /// Read as a member of this group, from its offsets on; joining counts in the time. -X group.protocol=consumer
-    /// chooses the protocol of KIP-848
+    /// Join this consumer group and start at its committed offsets; the join time is included. -X
+    /// group.protocol=consumer selects the KIP-848 protocol
     #[arg(short, long)]
     group: Option<String>,
-    /// End at so many records; the last poll counts whole, and has whole batches [default: at what is the end of the
-    /// topic now]
+    /// Exit after at least this many records; the last poll is counted in full [default: at the current end
+    /// of the topic]
     #[arg(short = 'n', long, value_name = "N")]
     records: Option<u64>,
-    /// End when no record came for this many seconds
+    /// Exit if no record arrives for this many seconds
     #[arg(short, long, value_name = "SECONDS", default_value_t = 10.0)]
     timeout: f64,
     #[command(flatten)]
@@ -85,15 +86,15 @@ pub(crate) struct ConsumeArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct LatencyArgs {
-    /// The topic to write to and read from
+    /// Topic to produce to and consume from
     topic: String,
-    /// How many records
+    /// Number of records
     #[arg(short = 'n', long, value_name = "N", default_value_t = 10_000)]
     records: u64,
-    /// The bytes of each value, 16 at least
+    /// Value size in bytes, at least 16
     #[arg(short, long, value_name = "BYTES", default_value_t = 100)]
     size: usize,
-    /// Records a second
+    /// Records per second
     #[arg(short, long, value_name = "N", default_value_t = 1000.0)]
     rate: f64,
     /// Acknowledgements required: all or 1
@@ -138,7 +139,7 @@ fn checked_rate(rate: f64) -> Result<f64, Usage> {
     if rate.is_finite() && rate > 0.0 {
         Ok(rate)
     } else {
-        Err(Usage(format!("--rate must be above 0, not {rate}")))
+        Err(Usage(format!("--rate must be greater than 0, got {rate}")))
     }
 }
 
@@ -158,7 +159,7 @@ impl Throughput {
 
     fn sentence(self, did: &str) -> String {
         format!(
-            "{did} {} in {:.2} s: {:.0} records/s, {:.1} MB/s, {:.2} s of this client's CPU per million\n",
+            "{did} {} in {:.2} s: {:.0} records/s, {:.1} MB/s, {:.2} s of client CPU per million records\n",
             counted(self.records, "record"),
             self.elapsed.as_secs_f64(),
             self.per_second(self.records),
@@ -192,7 +193,7 @@ fn latency_json(latencies: &Latencies) -> Value {
 }
 
 fn latency_table(rows: &[(&str, &Latencies)]) -> String {
-    let mut columns = vec!["MS UNTIL", "MEAN"];
+    let mut columns = vec!["LATENCY (MS)", "MEAN"];
     let names = QUANTILES.map(|(name, _)| name.to_uppercase());
     columns.extend(names.iter().map(String::as_str));
     columns.push("MAX");
@@ -266,7 +267,7 @@ impl ProduceArgs {
             bytes: 0,
             failed: 0,
             failure: None,
-            bar: Bar::new(self.cluster.output, "writing", RECORDS),
+            bar: Bar::new(self.cluster.output, "producing", RECORDS),
             wanted: self.records,
         };
         let producer = Producer::new(client, config);
@@ -289,7 +290,7 @@ impl ProduceArgs {
         if throughput.records == 0 && load.records > 0 {
             let failed = tally
                 .failure
-                .map_or_else(|| anyhow::anyhow!("no answer came"), anyhow::Error::from);
+                .map_or_else(|| anyhow::anyhow!("no response from the broker"), anyhow::Error::from);
             return Err(failed.context("nothing was measured: no record was written"));
         }
         self.tell(throughput, &tally)?;
@@ -306,7 +307,7 @@ impl ProduceArgs {
             json["transactions"] = tally.commits.count().into();
             json["commit_ms"] = latency_json(&tally.commits);
             page += &format!("committed {}\n", counted(tally.commits.count(), "transaction"));
-            rows.push(("commit ends", &tally.commits));
+            rows.push(("commit", &tally.commits));
         }
         output::either(self.cluster.output, &(page + &latency_table(&rows)), &json)
     }
@@ -316,7 +317,7 @@ impl ProduceArgs {
 fn refuse_failed(failed: u64, first: Option<ClientError>) -> anyhow::Result<()> {
     let records = counted(failed, "record");
     match first {
-        Some(error) => Err(anyhow::Error::from(error).context(format!("{records} failed, the first"))),
+        Some(error) => Err(anyhow::Error::from(error).context(format!("{records} failed; first error"))),
         None if failed > 0 => anyhow::bail!("{records} failed"),
         None => Ok(()),
     }
@@ -356,7 +357,7 @@ impl ConsumeArgs {
         let timeout = Duration::try_from_secs_f64(self.timeout)
             .map_err(|_| Usage(format!("--timeout must be 0 or more, not {}", self.timeout)))?;
         let (mut consumer, ends) = self.consumer().await?;
-        let mut bar = Bar::new(self.cluster.output, "reading", RECORDS);
+        let mut bar = Bar::new(self.cluster.output, "consuming", RECORDS);
         let total = self.records.unwrap_or(ends.values().sum::<i64>().unsigned_abs());
         let stop = stopped_by_signal()?;
         let (began, cpu) = (Instant::now(), cpu_time());
@@ -413,7 +414,7 @@ impl LatencyArgs {
         config.linger = Duration::ZERO;
         if config.acks == client::Acks::None {
             return Err(Usage(
-                "--acks must be all or 1: what is not acknowledged cannot be timed".to_owned(),
+                "--acks must be all or 1: latency cannot be measured without acknowledgements".to_owned(),
             )
             .into());
         }
@@ -428,7 +429,8 @@ impl LatencyArgs {
         let rate = checked_rate(self.rate)?;
         let client = self.cluster.connect.client_with(Some(&mut config)).await?;
         if config.transactional_id.is_some() {
-            let why = "latency is measured without transactions; `gracchus perf produce` times their commits";
+            let why = "`perf latency` does not support transactions; `gracchus perf produce` measures \
+                 commit latency";
             return Err(Usage(why.to_owned()).into());
         }
         topic_to_write(&client, &self.topic).await?;
@@ -446,12 +448,12 @@ impl LatencyArgs {
                 &stop,
                 |index| bar.set(index, self.records),
             ) => measured?,
-            () = overdue(&stop) => anyhow::bail!("stopped while records had no answer: nothing was measured"),
+            () = overdue(&stop) => anyhow::bail!("nothing was measured: interrupted while waiting for acknowledgements"),
         };
         bar.clear();
         if measured.acknowledged.count() == 0 && measured.failed > 0 {
             anyhow::bail!(
-                "nothing was measured: none of {} was written",
+                "nothing was measured: {} failed and none was written",
                 counted(measured.failed, "record")
             );
         }
@@ -459,7 +461,7 @@ impl LatencyArgs {
         let (acknowledged, arrived) = (measured.acknowledged.count(), measured.arrived.count());
         if arrived < acknowledged {
             let lost = counted(acknowledged - arrived, "acknowledged record");
-            anyhow::bail!("{lost} did not arrive");
+            anyhow::bail!("{lost} did not reach the consumer");
         }
         refuse_failed(measured.failed, None)
     }
@@ -474,9 +476,9 @@ impl LatencyArgs {
             "acknowledged_ms": latency_json(acknowledged),
             "arrived_ms": latency_json(arrived),
         });
-        let table = latency_table(&[("acknowledged", acknowledged), ("arrived", arrived)]);
+        let table = latency_table(&[("acknowledged", acknowledged), ("end-to-end", arrived)]);
         let page = format!(
-            "{} at {rate} a second\n{table}",
+            "{} at {rate} records/s\n{table}",
             counted(acknowledged.count(), "record")
         );
         output::either(self.cluster.output, &page, &json)

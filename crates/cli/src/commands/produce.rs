@@ -39,52 +39,52 @@ const SAVE_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Args)]
 pub(crate) struct ProduceArgs {
-    /// The topic to write to
+    /// Topic to produce to
     topic: String,
-    /// The file to read [default: the standard input, as with -]
+    /// Input file, or - for standard input [default: standard input]
     #[arg(conflicts_with = "value")]
     file: Option<PathBuf>,
-    /// The key of every record that has none of its own
+    /// Key for records that have none
     #[arg(short, long, conflicts_with = "key_separator")]
     key: Option<String>,
-    /// Write one record with this value, and read no input
+    /// Produce one record with this value instead of reading input
     #[arg(short, long, conflicts_with_all = ["input", "skip_lines", "resume"])]
     value: Option<String>,
-    /// What a line of the input is
+    /// Format of each input line
     #[arg(short, long, value_enum, default_value_t)]
     input: Input,
-    /// What stands between key and value in a line; \t is a tab
+    /// Separator between key and value; \t is a tab
     #[arg(short = 'K', long, value_name = "TEXT")]
     key_separator: Option<String>,
-    /// The column separator of --input csv; \t is a tab [default: detected in the header row]
+    /// Column separator for --input csv; \t is a tab [default: detected from the header row]
     #[arg(long, value_name = "CHARACTER", value_parser = input_csv::separator)]
     csv_separator: Option<u8>,
-    /// A header of every record; may be given several times. With --input json each record has its own
+    /// Header to add to every record, in addition to those from --input json; repeatable
     #[arg(short = 'H', long, value_name = "KEY=VALUE", value_parser = key_value)]
     header: Vec<(String, String)>,
-    /// The partition of every record [default: that of the input, or by key, or else for even load]
+    /// Partition for every record [default: from the input, else by key, else spread evenly]
     #[arg(short, long, value_parser = clap::value_parser!(i32).range(0..))]
     partition: Option<i32>,
-    /// Choose partitions anew, whatever the input says
+    /// Ignore the partitions in the input and let the partitioner choose
     #[arg(long, conflicts_with = "partition")]
     repartition: bool,
-    /// A key, value or CSV field of this text is null
+    /// Text that stands for null in a key, value or CSV field
     #[arg(long, value_name = "TEXT")]
     null: Option<String>,
-    /// Leave out so many lines at the beginning, because they are written
+    /// Skip this many lines at the start of the input
     #[arg(long, value_name = "N", default_value_t = 0)]
     skip_lines: u64,
-    /// Keep in this file what is written, and go on behind that when the same input comes again
+    /// Record progress in this file, and resume from it when run again with the same input
     #[arg(long, value_name = "FILE")]
     resume: Option<PathBuf>,
-    /// Write all or nothing, for readers of what is committed: in one transaction, which is aborted at a failure or a
-    /// signal. It may last a minute, or -X transaction.timeout.ms; -X transactional.id names it, and implies this
+    /// Produce all records in one transaction, which is aborted on failure or on a signal. The timeout is one
+    /// minute, or -X transaction.timeout.ms. -X transactional.id sets the id and implies this flag
     #[arg(long, conflicts_with = "resume")]
     transaction: bool,
     /// Acknowledgements required: all (in-sync replicas), 1 (leader) or 0
     #[arg(long)]
     acks: Option<String>,
-    /// How batches are compressed: none, gzip, snappy, lz4 or zstd
+    /// Compression codec: none, gzip, snappy, lz4 or zstd
     #[arg(short = 'z', long, value_name = "CODEC")]
     compression: Option<String>,
     #[command(flatten)]
@@ -102,7 +102,7 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     if let Some(wanted) = args.partition.filter(|wanted| *wanted >= partitions) {
         anyhow::bail!(
-            "topic {} has no partition {wanted}; it has {partitions}",
+            "partition {}-{wanted} does not exist (partition count: {partitions})",
             args.topic
         );
     }
@@ -132,7 +132,7 @@ pub(crate) async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     }
     let mut stop = StopSignals::listen()?;
     let mut writing = Writing::new(&producer, progress, file);
-    let shown = follow_file(input.try_clone(), args.cluster.output, "writing");
+    let shown = follow_file(input.try_clone(), args.cluster.output, "producing");
     let lines = args.lines(source, input);
     let all = async {
         let ended = writing.write(lines, &format, args.skip_lines).await;
@@ -165,7 +165,7 @@ impl ProduceArgs {
         }
         if config.transactional_id.is_some() && self.resume.is_some() {
             let why =
-                "--resume does not go with transactional.id: a transaction leaves nothing to go on behind";
+                "--resume cannot be used with transactional.id: a transaction is all or nothing";
             return Err(Usage(why.to_owned()).into());
         }
         Ok(config.transactional_id.clone())
@@ -208,7 +208,7 @@ impl ProduceArgs {
             return one_line(value.clone().into_bytes());
         }
         if source.is_terminal {
-            eprintln!("each line is a record; Ctrl-D ends");
+            eprintln!("each line is a record; press Ctrl-D to finish");
         }
         read_ahead(move || source.lines(input, |warning| eprintln!("warning: {warning}")))
     }
@@ -217,7 +217,7 @@ impl ProduceArgs {
         match self.file.as_ref().filter(|path| path.as_os_str() != "-") {
             Some(path) => File::open(path).with_context(|| {
                 format!(
-                    "{} cannot be read (to write that text itself, say --value)",
+                    "cannot read {} (to produce this text as a value, use --value)",
                     path.display()
                 )
             }),
@@ -269,10 +269,10 @@ impl ProduceArgs {
         let mut sentence = format!("wrote {} to {}", counted(records, "record"), self.topic);
         if writing.before > 0 {
             let were = if writing.before == 1 { "was" } else { "were" };
-            sentence += &format!("; {} {were} written before", writing.before);
+            sentence += &format!("; {} {were} written by an earlier run", writing.before);
         }
         if unknown > 0 {
-            sentence += &format!("; nobody knows whether {unknown} more arrived");
+            sentence += &format!("; {unknown} more unacknowledged, which may or may not have been written");
         }
         if outcome.is_err() && self.value.is_none() && !is_typed {
             sentence += &self.way_on(writing);
@@ -311,12 +311,13 @@ impl ProduceArgs {
     fn way_on(&self, writing: &Writing<'_>) -> String {
         match &self.resume {
             _ if writing.lines == 0 && writing.apart == 0 => String::new(),
-            Some(_) => "; the same command with the same input goes on".to_owned(),
+            Some(_) => "; run the same command with the same input to resume".to_owned(),
             None if writing.apart > 0 => format!(
-                "; --skip-lines {} goes on, but writes {} of them again (--resume FILE would not)",
+                "; resume with --skip-lines {}, which duplicates {} of the records (--resume FILE avoids \
+                 duplicates)",
                 writing.lines, writing.apart
             ),
-            None => format!("; --skip-lines {} goes on behind them", writing.lines),
+            None => format!("; resume with --skip-lines {}", writing.lines),
         }
     }
 }
@@ -355,17 +356,18 @@ pub(crate) async fn topic_to_write(client: &Client, name: &str) -> anyhow::Resul
     };
     match topic::create(client, &new, CreateMode::ValidateOnly).await {
         Ok(()) => anyhow::bail!(
-            "topic {name} does not exist, and brokers make none on demand (auto.create.topics.enable); \
-             `gracchus topic create {name}` makes it"
+            "topic {name} does not exist and automatic topic creation is disabled \
+             (auto.create.topics.enable); create it with `gracchus topic create {name}`"
         ),
         Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {
             anyhow::bail!(
-                "topic {name} has no leader to write to at present; `gracchus topic describe {name}` shows it"
+                "topic {name} has no available leader; see `gracchus topic describe {name}`"
             )
         }
         Err(error) => Err(anyhow::Error::from(error).context(format!(
-            "topic {name} does not exist, and cannot be made with the broker's num.partitions and \
-             default.replication.factor; `gracchus topic create {name} -r 1` makes it with one copy"
+            "topic {name} does not exist and cannot be created with the broker's num.partitions and \
+             default.replication.factor; `gracchus topic create {name} -r 1` creates it with replication \
+             factor 1"
         ))),
     }
 }
@@ -410,7 +412,7 @@ fn check_file(
 fn check_length(lines: u64, kept: Option<&ProgressFile>, progress: &Progress) -> anyhow::Result<()> {
     match kept {
         Some(kept) if lines < progress.last_line() => anyhow::bail!(
-            "the input ends at line {lines}, and line {} was written before: {}",
+            "the input ends at line {lines}, but an earlier run wrote line {}: {}",
             progress.last_line(),
             kept.other_input()
         ),

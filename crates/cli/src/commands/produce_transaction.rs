@@ -32,14 +32,14 @@ impl Fate {
     pub(super) fn sentence(self, records: &str, topic: &str, id: &str) -> String {
         match self {
             Fate::Committed => format!("wrote {records} to {topic} in one transaction"),
-            Fate::Aborted => format!("committed nothing to {topic}: the transaction is aborted"),
+            Fate::Aborted => format!("committed nothing to {topic}: the transaction was aborted"),
             Fate::Abandoned => format!(
-                "committed nothing to {topic}; if the transaction is still open, it holds readers up until it times out \
-                 or `gracchus txn abort {id}` ends it"
+                "committed nothing to {topic}; if the transaction is still open, it blocks read_committed \
+                 consumers until it times out or is aborted with `gracchus txn abort {id}`"
             ),
             Fate::Unknown => format!(
-                "nobody knows whether the transaction of {records} to {topic} is committed; `gracchus txn describe {id}` \
-                 tells"
+                "the outcome of the transaction ({records} to {topic}) is unknown; check with `gracchus txn \
+                 describe {id}`"
             ),
         }
     }
@@ -91,7 +91,8 @@ async fn unless_stopped(
 fn explained(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref().is_some_and(ClientError::is_fenced) {
         true => error.context(
-            "the transaction took longer than -X transaction.timeout.ms allows, or somebody else took its id",
+            "the producer was fenced: the transaction exceeded -X transaction.timeout.ms, or another \
+             producer uses the same transactional id",
         ),
         false => error,
     }

@@ -234,18 +234,18 @@ impl Way {
     fn check(&self, kept: &Way) -> Result<(), String> {
         if kept.topic != self.topic {
             Err(format!(
-                "keeps the progress of writing to topic {}, not to {}; name another file",
+                "tracks progress for topic {}, not {}; specify another file",
                 kept.topic, self.topic
             ))
         } else if kept.topic_id != self.topic_id {
             Err(format!(
-                "keeps the progress of writing to a topic {} that was deleted since; remove it to write the input to the new \
-                 one from its beginning",
+                "tracks progress for a topic {} that has since been deleted; remove the file to produce the \
+                 whole input to the new topic",
                 self.topic
             ))
         } else if kept.input != self.input {
             Err(format!(
-                "keeps the progress of an input of kind `{}`, not `{}`; name another file",
+                "tracks progress for input format `{}`, not `{}`; specify another file",
                 kept.input, self.input
             ))
         } else {
@@ -279,13 +279,13 @@ impl ProgressFile {
                 file.save(&Progress::default())?;
                 return Ok((file, Progress::default()));
             }
-            Err(error) => return Err(error).with_context(|| format!("{name} cannot be read")),
+            Err(error) => return Err(error).with_context(|| format!("cannot read {name}")),
         };
         let value: Value = serde_json::from_str(&text).unwrap_or_default();
         let kept = Way::from_json(&value).zip(value.get("written").and_then(Progress::from_json));
         let (way, progress) = kept.with_context(|| {
             format!(
-                "{name} does not hold the progress of an input as this version keeps it; name another file"
+                "{name} is not a progress file that this version can read; specify another file"
             )
         })?;
         file.way
@@ -298,8 +298,8 @@ impl ProgressFile {
     /// What to say of an input that is not the one it keeps the progress of.
     pub(crate) fn other_input(&self) -> String {
         format!(
-            "the input is not the one that was written before; --resume with another file than {} writes it from its \
-             beginning",
+            "the input differs from that of the earlier run; to produce it from the beginning, use --resume \
+             with a file other than {}",
             self.path.display()
         )
     }
@@ -322,7 +322,7 @@ impl ProgressFile {
         // A bare name has no folder that could be synced.
         std::path::absolute(&self.path)
             .and_then(|path| disk.replace(&path, format!("{content}\n").as_bytes()))
-            .with_context(|| format!("{} cannot be written", self.path.display()))
+            .with_context(|| format!("cannot write {}", self.path.display()))
     }
 }
 
@@ -449,9 +449,9 @@ mod tests {
         let (_, mut again) = ProgressFile::open(&path, way("a", "1", "text")).unwrap();
         assert_eq!(again.has(&Origin::line(7), 1), Ok(true));
         for (other, words) in [
-            (way("b", "1", "text"), "to topic a, not to b"),
-            (way("a", "2", "text"), "was deleted since"),
-            (way("a", "1", "json"), "of kind `text`, not `json`"),
+            (way("b", "1", "text"), "for topic a, not b"),
+            (way("a", "2", "text"), "has since been deleted"),
+            (way("a", "1", "json"), "format `text`, not `json`"),
         ] {
             let error = ProgressFile::open(&path, other).unwrap_err().to_string();
             assert!(error.contains(words), "{error}");

@@ -14,16 +14,16 @@ pub(super) use voters::let_change;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum QuorumCommand {
-    /// Show the leader, and how far each controller and broker is in the metadata log
+    /// Show the quorum leader and the metadata log lag of each controller and broker
     Describe(ClusterArgs),
-    /// Have a controller vote, once it has caught up
+    /// Add a controller as a voter once it has caught up
     Add(voters::AddArgs),
-    /// Have a controller vote no more
+    /// Remove a controller from the voters
     Remove(voters::RemoveArgs),
-    /// Go on without a majority of controllers that is lost for good; on the directories of stopped nodes
+    /// Recover from the permanent loss of a majority of controllers, using the directories of stopped nodes
     ///
-    /// Shows what each metadata log holds and what would be lost, and changes nothing without --execute. The steps are in
-    /// docs/operations/lost-majority.md.
+    /// Shows what each metadata log contains and what would be lost; a dry run without --execute. See
+    /// docs/operations/lost-majority.md for the procedure.
     Recover(super::recover::RecoverArgs),
 }
 
@@ -55,9 +55,9 @@ fn page(quorum: &Quorum, now_ms: i64) -> String {
         ]
     };
     let rows = quorum.replicas.iter().map(row).collect();
-    let table = output::table(&["NODE", "ROLE", "END", "LAG", "CAUGHT UP", "ADDRESS"], rows);
+    let table = output::table(&["NODE", "ROLE", "END OFFSET", "LAG", "CAUGHT UP", "ADDRESS"], rows);
     format!(
-        "leader {}, epoch {}, committed up to offset {}\n{table}",
+        "leader {}, epoch {}, high watermark {}\n{table}",
         quorum.leader, quorum.leader_epoch, quorum.high_watermark
     )
 }
@@ -84,11 +84,11 @@ mod tests {
             observers: vec![replica(4, 3)],
         });
         let expected = "\
-leader 2, epoch 7, committed up to offset 10
-NODE   ROLE       END   LAG   CAUGHT UP    ADDRESS
-1      voter      9     1     100 ms ago   CONTROLLER://h:1
-2      leader     10    0     100 ms ago   CONTROLLER://h:2
-4      observer   3     7     -            CONTROLLER://h:4
+leader 2, epoch 7, high watermark 10
+NODE   ROLE       END OFFSET   LAG   CAUGHT UP    ADDRESS
+1      voter      9            1     100 ms ago   CONTROLLER://h:1
+2      leader     10           0     100 ms ago   CONTROLLER://h:2
+4      observer   3            7     -            CONTROLLER://h:4
 ";
         assert_eq!(page(&quorum, 1000), expected);
         assert_eq!(json!(quorum)["replicas"][2]["lag"], 7);

@@ -10,43 +10,43 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum QuotaCommand {
-    /// Show all limits
+    /// List quotas
     List(ClusterArgs),
-    /// Set limits of a user, a client id, both together, or an address
+    /// Set quotas for a user, a client id, a user and client id, or an IP address
     Set(SetArgs),
-    /// Take limits back
+    /// Remove quotas
     Unset(UnsetArgs),
 }
 
 /// Whose limits.
 #[derive(Debug, Args)]
-#[command(group = ArgGroup::new("somebody").required(true).multiple(true))]
+#[command(group = ArgGroup::new("entity").required(true).multiple(true))]
 struct Whose {
-    /// A user's, by its name without `User:`
-    #[arg(long, value_name = "NAME", group = "somebody")]
+    /// User name, without `User:`
+    #[arg(long, value_name = "NAME", group = "entity")]
     user: Option<String>,
-    /// Those of all users that have none of their own
-    #[arg(long, group = "somebody", conflicts_with = "user")]
+    /// The default for users without their own quota
+    #[arg(long, group = "entity", conflicts_with = "user")]
     default_user: bool,
-    /// Those of clients with this client.id
-    #[arg(long, value_name = "ID", group = "somebody")]
+    /// Client id
+    #[arg(long, value_name = "ID", group = "entity")]
     client_id: Option<String>,
-    /// Those of all client ids that have none of their own
-    #[arg(long, group = "somebody", conflicts_with = "client_id")]
+    /// The default for client ids without their own quota
+    #[arg(long, group = "entity", conflicts_with = "client_id")]
     default_client_id: bool,
-    /// Those of an address
-    #[arg(long, value_name = "ADDRESS", group = "somebody")]
+    /// IP address
+    #[arg(long, value_name = "ADDRESS", group = "entity")]
     ip: Option<String>,
-    /// Those of all addresses that have none of their own
-    #[arg(long, group = "somebody", conflicts_with = "ip")]
+    /// The default for IP addresses without their own quota
+    #[arg(long, group = "entity", conflicts_with = "ip")]
     default_ip: bool,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct SetArgs {
-    /// producer_byte_rate, consumer_byte_rate, request_percentage or controller_mutation_rate; of an address,
-    /// connection_creation_rate
-    #[arg(required = true, value_name = "LIMIT=NUMBER", value_parser = limit)]
+    /// Quotas to set: `producer_byte_rate`, `consumer_byte_rate`, `request_percentage` or
+    /// `controller_mutation_rate`; for an IP address, `connection_creation_rate`
+    #[arg(required = true, value_name = "QUOTA=NUMBER", value_parser = limit)]
     limits: Vec<(String, f64)>,
     #[command(flatten)]
     whose: Whose,
@@ -56,8 +56,8 @@ pub(crate) struct SetArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct UnsetArgs {
-    /// The limits' names
-    #[arg(required = true, value_name = "LIMIT")]
+    /// Quotas to remove
+    #[arg(required = true, value_name = "QUOTA")]
     limits: Vec<String>,
     #[command(flatten)]
     whose: Whose,
@@ -68,7 +68,7 @@ pub(crate) struct UnsetArgs {
 fn limit(text: &str) -> Result<(String, f64), String> {
     let (name, value) = crate::args::key_value(text)?;
     let number = value.parse().ok().filter(|it: &f64| it.is_finite());
-    Ok((name, number.ok_or_else(|| format!("`{value}` is no number"))?))
+    Ok((name, number.ok_or_else(|| format!("`{value}` is not a number"))?))
 }
 
 impl Whose {
@@ -108,7 +108,8 @@ pub(crate) async fn run(command: QuotaCommand) -> anyhow::Result<()> {
         .alter_client_quotas(&quota.entity, &changes)
         .await?;
     let names: Vec<String> = changes.into_iter().map(|(name, _)| name).collect();
-    let sentence = format!("{}: {} {done}", quota.whose(), names.join(", "));
+    let verb = if done == "set" { "set" } else { "removed" };
+    let sentence = format!("{}: {verb} {}", quota.whose(), names.join(", "));
     output::done(
         cluster.output,
         &sentence,
@@ -125,7 +126,7 @@ async fn list(cluster: ClusterArgs) -> anyhow::Result<()> {
     });
     output::found(
         cluster.output,
-        &["OF", "LIMIT", "VALUE"],
+        &["ENTITY", "QUOTA", "VALUE"],
         rows.collect(),
         &json!(quotas),
     )

@@ -9,20 +9,21 @@ use super::filter_report::{FieldCounts, OPERATORS, Seen};
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct FilterArgs {
-    /// Only records with a match of this regular expression in the key, the value or a header
+    /// Only records whose key, value or a header matches this regular expression
     #[arg(short = 'G', long, value_name = "REGEX")]
     grep: Option<String>,
-    /// Only records with exactly this key; behind `~`, with a match of a regular expression in the key, as in '~^user-'
+    /// Only records with exactly this key, or whose key matches a regular expression after `~`, as in
+    /// '~^user-'
     #[arg(long, value_name = "TEXT|~REGEX")]
     key: Option<String>,
-    /// Only records with this header, and a match in its value; may be given several times
+    /// Only records with this header, optionally with a matching value; repeatable
     #[arg(long, value_name = "NAME[=REGEX]")]
     header: Vec<String>,
-    /// Only records whose value is JSON with such a field, as in `user.id=7`, `items[0].name~^a` or `error`; may be given
-    /// several times
+    /// Only records whose JSON value has a matching field, as in `user.id=7`, `items[0].name~^a` or `error`;
+    /// repeatable
     #[arg(long = "where", value_name = "PATH[=TEXT|~REGEX]")]
     fields: Vec<String>,
-    /// Take capitals and small letters for the same
+    /// Match case-insensitively
     #[arg(short, long)]
     ignore_case: bool,
 }
@@ -66,7 +67,7 @@ impl FilterArgs {
     pub(crate) fn filter(&self) -> Result<Filter, String> {
         let regex = |text: &str| {
             let built = RegexBuilder::new(text).case_insensitive(self.ignore_case).build();
-            built.map_err(|error| format!("`{text}` is no regular expression: {error}"))
+            built.map_err(|error| format!("invalid regular expression `{text}`: {error}"))
         };
         let exactly = |text: &str| regex(&format!("^{}$", regex::escape(text)));
         let key = |text: &str| match text.strip_prefix('~') {
@@ -118,7 +119,7 @@ impl FilterArgs {
 
 /// Reads `a.b[0].c`.
 fn steps(path: &str) -> Result<Vec<Step>, String> {
-    let wrong = || format!("`{path}` is no path to a field, such as user.id or items[0].name");
+    let wrong = || format!("invalid field path `{path}`; expected a path such as user.id or items[0].name");
     let mut steps = Vec::new();
     for part in path.split('.') {
         let (name, mut rest) = part.split_at(part.find('[').unwrap_or(part.len()));
@@ -277,9 +278,9 @@ mod tests {
     #[test]
     fn what_can_fit_nothing_is_refused() {
         for (line, words) in [
-            (["--key", "~("], "no regular expression"),
-            (["--where", "a..b=1"], "no path"),
-            (["--where", "a[x]"], "no path"),
+            (["--key", "~("], "invalid regular expression"),
+            (["--where", "a..b=1"], "invalid field path"),
+            (["--where", "a[x]"], "invalid field path"),
         ] {
             let error = filter(&line).unwrap_err();
             assert!(error.contains(words), "{error}");

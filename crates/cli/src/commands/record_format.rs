@@ -56,7 +56,7 @@ impl Template {
                         other => {
                             let given = other.map(String::from).unwrap_or_default();
                             return Err(format!(
-                                "`%{given}` stands for nothing; expected %t %p %o %T %e %h %k %v"
+                                "unknown placeholder `%{given}`; expected %t %p %o %T %e %h %k %v"
                             ));
                         }
                     };
@@ -73,7 +73,7 @@ impl Template {
                     Some('\\') => '\\',
                     other => {
                         return Err(format!(
-                            "`\\{}` stands for nothing",
+                            "unknown escape sequence `\\{}`",
                             other.map(String::from).unwrap_or_default()
                         ));
                     }

@@ -53,7 +53,8 @@ impl LineFormat {
         let partition = read.record.partition.unwrap_or(0);
         if self.partitions > 0 && !(0..self.partitions).contains(&partition) {
             return Err(format!(
-                "topic {} has no partition {partition}; it has {}, and --repartition chooses among them anew",
+                "partition {}-{partition} does not exist (partition count: {}); --repartition ignores the \
+                 partitions in the input",
                 self.topic, self.partitions
             ));
         }
@@ -112,13 +113,13 @@ impl LineFormat {
             None | Some(Value::Null) => Ok(None),
             Some(value) => match value.as_i64().filter(|number| *number >= 0) {
                 Some(number) => Ok(Some(number)),
-                None => Err(format!("`{name}` is {value}, not a number from 0 on")),
+                None => Err(format!("`{name}` must be a non-negative integer, got {value}")),
             },
         };
         let of_input = number("partition")?
             .map(i32::try_from)
             .transpose()
-            .map_err(|_| "`partition` is larger than any".to_owned())?;
+            .map_err(|_| "`partition` is out of range".to_owned())?;
         let source = fields.get("topic").and_then(Value::as_str);
         let origin = match (source, of_input, number("offset")?) {
             (Some(topic), Some(partition), Some(offset)) => Origin::at(topic, partition, offset),
@@ -130,7 +131,7 @@ impl LineFormat {
             Some(Value::Array(given)) => {
                 headers.extend(given.iter().map(read_header).collect::<Result<Vec<_>, _>>()?);
             }
-            Some(_) => return Err("`headers` is no list of objects with `key` and `value`".to_owned()),
+            Some(_) => return Err("`headers` must be an array of objects with `key` and `value`".to_owned()),
         }
         let key = match fields.get("key") {
             None | Some(Value::Null) => self.key.clone().map(Bytes::from),
@@ -162,7 +163,7 @@ pub(super) fn not_an_object(line: &[u8], error: &serde_json::Error) -> String {
 
 fn read_header(header: &Value) -> Result<RecordHeader, String> {
     if let Some(unknown) = unknown_field(header, &["key", "value"]) {
-        return Err(format!("a header has the {unknown}"));
+        return Err(format!("invalid header: {unknown}"));
     }
     let key = header.get("key").map(|key| read_bytes("key", key)).transpose()?;
     let key = key.flatten().ok_or("a header needs a `key`")?;
@@ -182,11 +183,11 @@ fn read_bytes(name: &str, value: &Value) -> Result<Option<Bytes>, String> {
             let decoded = fields["base64"].as_str().map(|text| BASE64_STANDARD.decode(text));
             match decoded {
                 Some(Ok(bytes)) => Ok(Some(bytes.into())),
-                _ => Err(format!("the base64 of `{name}` cannot be read")),
+                _ => Err(format!("invalid base64 in `{name}`")),
             }
         }
         _ => Err(format!(
-            "`{name}` must be a text, null, or {{\"base64\": \"..\"}}; JSON inside of it is written as a text"
+            "`{name}` must be a string, null, or {{\"base64\": \"..\"}}; encode nested JSON as a string"
         )),
     }
 }
@@ -288,14 +289,14 @@ mod tests {
             (r#"["v"]"#, "not a JSON object"),
             (r#"{"key": "k"}"#, "needs a `value`"),
             (r#"{"value": "v", "vlaue": 1}"#, "unknown field `vlaue`"),
-            (r#"{"value": {"a": 1}}"#, "must be a text"),
-            (r#"{"value": {"base64": "%"}}"#, "cannot be read"),
+            (r#"{"value": {"a": 1}}"#, "must be a string"),
+            (r#"{"value": {"base64": "%"}}"#, "invalid base64"),
             (
                 r#"{"value": "v", "partition": 4}"#,
-                "has no partition 4; it has 4",
+                "t-4 does not exist (partition count: 4)",
             ),
-            (r#"{"value": "v", "partition": -1}"#, "not a number from 0 on"),
-            (r#"{"value": "v", "timestamp": 1.5}"#, "not a number from 0 on"),
+            (r#"{"value": "v", "partition": -1}"#, "must be a non-negative integer"),
+            (r#"{"value": "v", "timestamp": 1.5}"#, "must be a non-negative integer"),
             (
                 r#"{"value": "v", "headers": [{"value": "x"}]}"#,
                 "a header needs a `key`",

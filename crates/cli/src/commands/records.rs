@@ -21,14 +21,14 @@ pub(crate) enum RecordsCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArgs {
-    /// The partitions, as TOPIC:0,1, or TOPIC:0
+    /// Partitions, as TOPIC:0 or TOPIC:0,1
     #[arg(required = true)]
     partitions: Vec<Chosen>,
     /// Delete the records before this offset
     #[arg(long, value_name = "OFFSET", required_unless_present = "all", conflicts_with = "all",
         value_parser = clap::value_parser!(i64).range(0..))]
     before: Option<i64>,
-    /// Delete all records that were written so far
+    /// Delete all records up to the high watermark
     #[arg(long)]
     all: bool,
     /// Do not ask for confirmation on a terminal
@@ -62,7 +62,7 @@ pub(crate) async fn run(command: RecordsCommand) -> anyhow::Result<()> {
 
 fn sentence(deleted: &DeletedRecords) -> String {
     let lines = deleted.iter().map(|(partition, outcome)| match outcome {
-        Ok(first) => format!("{partition} begins at offset {first}"),
+        Ok(first) => format!("{partition}: log start offset is now {first}"),
         Err(error) => format!(
             "{partition}: no records were deleted: {error}{}",
             hint(error.code)
@@ -74,8 +74,8 @@ fn sentence(deleted: &DeletedRecords) -> String {
 /// The answer has a code and no words.
 fn hint(code: ErrorCode) -> &'static str {
     match code {
-        ErrorCode::PolicyViolation => "; its cleanup.policy lacks `delete`",
-        ErrorCode::OffsetOutOfRange => "; that is beyond its end, and --all deletes everything",
+        ErrorCode::PolicyViolation => "; the topic's cleanup.policy does not include `delete`",
+        ErrorCode::OffsetOutOfRange => "; the offset is past the high watermark; --all deletes everything",
         _ => "",
     }
 }
@@ -108,7 +108,7 @@ mod tests {
         ]);
         let text = sentence(&deleted);
         assert!(
-            text.starts_with("t-0 begins at offset 7\nt-1: no records were deleted: "),
+            text.starts_with("t-0: log start offset is now 7\nt-1: no records were deleted: "),
             "{text}"
         );
         assert!(text.ends_with("--all deletes everything"), "{text}");

@@ -15,27 +15,27 @@ use crate::output;
 /// Topics or partitions that are named in one line.
 const NAMED: usize = 20;
 
-const DRY_RUN: &str = "Nothing was changed: --execute does it.";
+const DRY_RUN: &str = "Dry run: nothing was changed. Add --execute to apply.";
 
 #[derive(Debug, Args)]
 pub(crate) struct RecoverArgs {
-    /// The server.properties of a stopped node on this machine, controller or broker; may be given several times
+    /// The server.properties of a stopped controller or broker on this machine; repeatable
     #[arg(short, long, value_name = "FILE", required = true)]
     config: Vec<PathBuf>,
-    /// A copy of another node's meta.properties and __cluster_metadata-0, to compare and to recover from; may be given
-    /// several times
-    #[arg(long, value_name = "FOLDER")]
+    /// Directory with a copy of another node's meta.properties and `__cluster_metadata-0`, to compare and
+    /// recover from; repeatable
+    #[arg(long, value_name = "DIR")]
     copy: Vec<PathBuf>,
-    /// The node whose log to go on from [default: the best]
+    /// Node whose metadata log to recover from [default: the most complete]
     #[arg(long, value_name = "NODE")]
     from: Option<i32>,
-    /// The controller that becomes the one voter [default: that node, else the first]
+    /// Controller that becomes the only voter [default: the --from node, else the first controller]
     #[arg(long, value_name = "NODE")]
     voter: Option<i32>,
-    /// The quorum was recovered elsewhere, under this name: have the nodes join it
+    /// Join the nodes to a quorum that was recovered elsewhere, identified by this generation
     #[arg(long, value_name = "GENERATION", conflicts_with_all = ["copy", "from", "voter"])]
     join: Option<Generation>,
-    /// Do it; without this nothing is changed
+    /// Apply the recovery [default: dry run]
     #[arg(long)]
     execute: bool,
 }
@@ -59,7 +59,7 @@ pub(crate) fn run(args: &RecoverArgs) -> anyhow::Result<()> {
 
 fn recover(args: &RecoverArgs, survivors: &[Survivor]) -> anyhow::Result<()> {
     let best = lost_majority::best(survivors).unwrap_or(BrokerId::NONE);
-    output::line(&format!("The best of these is the log of node {best}."))?;
+    output::line(&format!("Node {best} has the most complete log."))?;
     let from = args.from.map_or(best, BrokerId);
     let recovery = lost_majority::plan(survivors, from, args.voter.map(BrokerId))?;
     output::text(&consequences(&recovery, survivors))?;
@@ -72,14 +72,15 @@ fn recover(args: &RecoverArgs, survivors: &[Survivor]) -> anyhow::Result<()> {
     // The voter first: from then on it has all that the source has, should this command have to be given again.
     let mut done = Vec::new();
     for voter in here().filter(is_voter) {
-        done.push(told(voter, "is the one voter", voter.lead(&recovery, now_ms())?));
+        done.push(told(voter, "is now the only voter", voter.lead(&recovery, now_ms())?));
     }
     for other in here().filter(|survivor| !is_voter(survivor)) {
         done.push(told(other, "has joined", other.join(generation, now_ms())?));
     }
     output::line(&format!(
-        "{}\nBefore any other node of the cluster starts again, run there:\n  gracchus quorum recover --config FILE --join \
-         {generation} --execute\nThen start the nodes, and add voters with `gracchus quorum add`.",
+        "{}\nBefore restarting any other node of the cluster, run on that node:\n  gracchus quorum recover \
+         --config FILE --join {generation} --execute\nThen start the nodes, and add voters with `gracchus \
+         quorum add`.",
         done.join("\n")
     ))
 }
@@ -91,14 +92,15 @@ fn join(args: &RecoverArgs, survivors: &[Survivor], generation: &Generation) -> 
     for survivor in survivors {
         let copy = &survivor.copy;
         if survivor.is_of(generation) {
-            output::line(&format!("Node {} has joined already.", copy.node))?;
+            output::line(&format!("Node {} has already joined.", copy.node))?;
             continue;
         }
         if copy.rank() > (generation.number.saturating_sub(1), generation.from) {
             output::line(&format!(
-                "The log of node {} goes further than the one that was recovered from, which ended at offset {} in epoch {}. \
-                 What it has beyond is lost: partitions of topics that the cluster does not know are kept as -stray, and \
-                 records that the new leaders lack are cut off. Copy its directories first if you need them.",
+                "The log of node {} is ahead of the recovered log, which ended at offset {} in epoch {}. \
+                 Its later entries are lost: partitions of topics unknown to the cluster are kept as \
+                 -stray, and records that the new leaders lack are truncated. Back up its directories first \
+                 if you need them.",
                 copy.node, generation.from.offset, generation.from.epoch
             ))?;
         }
@@ -111,7 +113,7 @@ fn join(args: &RecoverArgs, survivors: &[Survivor], generation: &Generation) -> 
         }
     }
     output::line(match args.execute {
-        true => "Start the nodes: they fetch the metadata, and keep their partitions.",
+        true => "Start the nodes: they will fetch the metadata and keep their partitions.",
         false => DRY_RUN,
     })
 }
@@ -148,7 +150,7 @@ fn holdings(survivors: &[Survivor]) -> String {
         "ROLE",
         "RECOVERIES",
         "EPOCH",
-        "END",
+        "END OFFSET",
         "SNAPSHOT",
         "VOTERS",
         "TOPICS",
@@ -157,10 +159,11 @@ fn holdings(survivors: &[Survivor]) -> String {
     let mut text = output::table(&columns, survivors.iter().map(row).collect());
     for copy in survivors.iter().map(|survivor| &survivor.copy) {
         for damage in &copy.damage {
-            text += &format!("The log of node {} is damaged: {damage}\n", copy.node);
+            text += &format!("The log of node {} is corrupt: {damage}\n", copy.node);
         }
     }
-    text + "Logs are compared by recoveries, then epoch, then end. What a snapshot holds is known to be committed.\n\n"
+    text + "Logs are ranked by recoveries, then epoch, then end offset. Everything in a snapshot is \
+         committed.\n\n"
 }
 
 /// What a recovery does, and what may be lost by it.
@@ -168,17 +171,19 @@ fn consequences(recovery: &Recovery, survivors: &[Survivor]) -> String {
     let (generation, image) = (&recovery.generation, &recovery.image);
     let (source, from, voter) = (recovery.source, generation.from, generation.voter.id);
     let mut lines = vec![
-        format!("node {voter} becomes the one voter; all others are fenced for good, until they join"),
-        format!("all that the log of node {source} holds counts as committed, up to offset {}", from.offset),
-        "what only the lost controllers have behind that is lost: new topics, settings, users, ACLs, changes of leaders"
+        format!("node {voter} becomes the only voter; all other nodes stay fenced until they join"),
+        format!("the log of node {source} is treated as committed up to offset {}", from.offset),
+        "later changes that only the lost controllers had are lost: new topics, configurations, users, \
+         ACLs, leader changes"
             .to_owned(),
-        format!("epochs go on {EPOCH_LEAP} later, and producer ids and broker epochs likewise: none is handed out twice"),
+        format!("epochs advance by {EPOCH_LEAP}, and producer ids and broker epochs also skip ahead, so that \
+             none is reused"),
     ];
     let copies = || survivors.iter().map(|survivor| &survivor.copy);
     let newest = copies().map(|copy: &LogCopy| copy.epoch).max();
     if let Some(epoch) = newest.filter(|epoch| *epoch > from.epoch) {
         lines.push(format!(
-            "epoch {epoch} was heard of, and the log ends in epoch {}: a leader may have written more",
+            "epoch {epoch} was seen, but the log ends in epoch {}: a later leader may have written more",
             from.epoch
         ));
     }
@@ -190,26 +195,26 @@ fn consequences(recovery: &Recovery, survivors: &[Survivor]) -> String {
     let lost: Vec<String> = recovery.lost_topics.iter().map(ToString::to_string).collect();
     for (what, names) in [
         (
-            "look first at the logs of these brokers, if they are left: one may go further",
+            "check the metadata logs of these brokers first, if available, as one may be more complete",
             &unseen,
         ),
         (
-            "these topics are lost, though another log has them; brokers keep their folders as -stray",
+            "these topics are lost although another log has them; brokers keep their directories as -stray",
             &lost,
         ),
         (
-            "these partitions wait for other brokers, or for an unclean election",
+            "these partitions stay offline until other brokers return or an unclean leader election is run",
             &recovery.waiting,
         ),
     ] {
         if !names.is_empty() {
             let named: Vec<&str> = names.iter().take(NAMED).map(String::as_str).collect();
-            lines.push(format!("{what} ({}): {}", names.len(), named.join(", ")));
+            lines.push(format!("{what} ({} in total): {}", names.len(), named.join(", ")));
         }
     }
     if recovery.raises_format {
         lines.push(
-            "the upgrade is finalised: earlier versions and Apache Kafka do not start on it any more"
+            "the upgrade is finalized: earlier versions and Apache Kafka can no longer start on this data"
                 .to_owned(),
         );
     }

@@ -12,7 +12,7 @@ use crate::times::{self, Moment};
 pub(crate) fn parse(text: &str) -> Result<Target, String> {
     let wrong = || {
         format!(
-            "`{text}` is no place to move to; expected earliest, latest, an offset, +N, -N, or a time: {}",
+            "invalid target `{text}`; expected earliest, latest, an offset, +N, -N, or a time: {}",
             times::EXPECTED
         )
     };

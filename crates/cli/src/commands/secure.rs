@@ -48,7 +48,7 @@ pub(super) fn apply(
             &secured.changes,
             "gracchus storage format --secure",
         );
-        replace(file, &content).with_context(|| format!("{} cannot be written", file.display()))?;
+        replace(file, &content).with_context(|| format!("cannot write {}", file.display()))?;
     }
     let formatted = format(disk, &secured.config, &secured.options, now_ms()).map_err(not_formatted)?;
     output::line(&formatted.to_string())?;
@@ -61,16 +61,17 @@ fn report(file: &Path, folder: &Path, secured: &Secured) -> String {
     let listeners = output::joined(config.listeners.iter().map(|it| &it.endpoint), ", ");
     let (hosts, id) = (secured.hosts.join(", "), &secured.options.cluster_id);
     let mut report =
-        format!("{file} is secured, and listens on {listeners}; what it said before stays as comments.\n");
+        format!("Secured {file}, with listeners {listeners}; replaced lines are kept as comments.\n");
     report += &match &secured.password {
         Some(password) => format!(
-            "Made {folder}, the secrets of the cluster {id}, with a certificate for {hosts}.\n\
-             For each further node: copy that folder beside its file, and format it with --secure.\n\n\
-             The password of the user {ADMIN}, who may do everything; it is not shown again, and stands in {admin}:\n  {}\n",
+            "Created {folder} with the secrets of cluster {id} and a certificate for {hosts}.\nFor each \
+             additional node, copy that directory next to its configuration file and format it with \
+             --secure.\n\nPassword of the super user {ADMIN} (not shown again; stored in {admin}):\n  {}\n",
             password.expose()
         ),
         None => format!(
-            "Took the secrets of the cluster {id} from {folder}; the password of {ADMIN} is the one made with them.\n"
+            "Using the secrets of cluster {id} from {folder}; the password of {ADMIN} is the one generated \
+             with them.\n"
         ),
     };
     report += &format!("\nnext:\n  gracchus server {file}\n");

@@ -46,7 +46,7 @@ impl Seed {
             let fields: Map<String, Value> =
                 serde_json::from_str(line).map_err(|error| wrong(not_an_object(line.as_bytes(), &error)))?;
             let topic = fields.get("topic").and_then(Value::as_str);
-            let topic = topic.ok_or_else(|| wrong("a `topic` is missing".to_owned()))?;
+            let topic = topic.ok_or_else(|| wrong("missing field `topic`".to_owned()))?;
             if fields.contains_key("value") {
                 format_of(topic).read(line.as_bytes(), number).map_err(wrong)?;
                 let records = seed.records.entry(topic.to_owned()).or_default();
@@ -84,7 +84,8 @@ impl Seed {
                 Some((_, Err(error))) if error.code == ErrorCode::TopicAlreadyExists => {
                     anyhow::ensure!(
                         existing == Existing::Keep,
-                        "{} is there already: name it once, and have clients wait for the line `serving`",
+                        "topic {} already exists; define it only once, and make clients wait for the \
+                         `serving` line",
                         topic.name
                     );
                     kept += 1;
@@ -107,11 +108,11 @@ impl Seed {
         }
         let kept = match kept {
             0 => String::new(),
-            1 => "; 1 was there already".to_owned(),
-            kept => format!("; {kept} were there already"),
+            1 => "; 1 topic already existed".to_owned(),
+            kept => format!("; {kept} topics already existed"),
         };
         let (made, records) = (counted(made, "topic"), counted(records, "record"));
-        Ok(format!("\nmade {made} with {records}{kept}\n"))
+        Ok(format!("\ncreated {made} with {records}{kept}\n"))
     }
 }
 
@@ -127,7 +128,8 @@ fn new_topic(name: &str, fields: &Map<String, Value>) -> Result<NewTopic, String
     let known = ["topic", "partitions", "configs"];
     if let Some(stranger) = fields.keys().find(|field| !known.contains(&field.as_str())) {
         return Err(format!(
-            "`{stranger}` is no part of a topic; there are topic, partitions and configs, and a record has a `value`"
+            "unknown field `{stranger}`; a topic has the fields topic, partitions and configs, and a record \
+             needs a `value`"
         ));
     }
     let partitions = match fields.get("partitions") {
@@ -137,7 +139,7 @@ fn new_topic(name: &str, fields: &Map<String, Value>) -> Result<NewTopic, String
             Some(
                 count
                     .filter(|count| *count > 0)
-                    .ok_or("`partitions` is no number from 1 on")?,
+                    .ok_or("`partitions` must be a positive integer")?,
             )
         }
     };
@@ -150,7 +152,7 @@ fn new_topic(name: &str, fields: &Map<String, Value>) -> Result<NewTopic, String
                 other => (key.clone(), other.to_string()),
             })
             .collect(),
-        Some(_) => return Err("`configs` is no object of settings".to_owned()),
+        Some(_) => return Err("`configs` must be a JSON object".to_owned()),
     };
     Ok(NewTopic {
         name: name.to_owned(),
@@ -186,13 +188,13 @@ mod tests {
     fn a_mistake_is_told_with_its_line() {
         for (text, words) in [
             ("{\"topic\": \"a\"}\nnothing", "line 2: not a JSON object"),
-            ("{\"value\": \"v\"}", "line 1: a `topic` is missing"),
-            ("{\"topic\": \"a\", \"partitions\": 0}", "no number from 1 on"),
+            ("{\"value\": \"v\"}", "line 1: missing field `topic`"),
+            ("{\"topic\": \"a\", \"partitions\": 0}", "must be a positive integer"),
             (
                 "{\"topic\": \"a\", \"replicas\": 1}",
-                "`replicas` is no part of a topic",
+                "unknown field `replicas`",
             ),
-            ("{\"topic\": \"a\", \"value\": 1}", "must be a text"),
+            ("{\"topic\": \"a\", \"value\": 1}", "must be a string"),
         ] {
             let error = Seed::parse(text).unwrap_err();
             assert!(error.contains(words), "{error}");

@@ -24,10 +24,11 @@ use crate::log_line::OneLine;
 
 #[derive(Debug, Args)]
 pub(crate) struct ServerArgs {
-    /// The node's settings, in Kafka's server.properties format; with --join, what it lacks is added. Without a file, --data-dir
-    /// or --join, the node is configured and formatted from the variables of the Apache, Confluent and Bitnami images
+    /// The node's configuration, in Kafka's server.properties format; --join adds missing keys to it. Without
+    /// a file, --data-dir or --join, the node is configured and formatted from the environment variables of
+    /// the Apache, Confluent and Bitnami images
     file: Option<PathBuf>,
-    /// A setting instead of the file's; may be given several times
+    /// Override a configuration key of the file; repeatable
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = key_value)]
     overrides: Vec<(String, String)>,
     #[command(flatten)]
@@ -167,7 +168,7 @@ fn node_of(path: Option<&Path>, given: &Given) -> anyhow::Result<NodeConfig> {
 fn log_what_is_open(file: Option<&Path>, openings: &[Opening]) {
     let all: Vec<_> = openings.iter().map(|opening| opening.what.as_str()).collect();
     let line = format!(
-        "{}; `gracchus config check{}` says more",
+        "{}; run `gracchus config check{}` for details",
         all.join("; "),
         file.map(|file| format!(" {}", file.display()))
             .unwrap_or_default()
@@ -191,14 +192,14 @@ pub(super) fn log_what_does_nothing(review: &Review) {
     let foreign: Vec<_> = foreign.iter().filter_map(|key| key.origin.as_ref()).collect();
     if !foreign.is_empty() {
         let names: Vec<_> = foreign.iter().map(ToString::to_string).collect();
-        tracing::warn!("variables that name no setting are ignored: {}", names.join(", "));
+        tracing::warn!("ignoring environment variables that match no configuration key: {}", names.join(", "));
     }
     for doubtful in &review.doubtful {
         tracing::warn!("{doubtful}");
     }
     if !review.idle.is_empty() {
         tracing::warn!(
-            "set, but without effect in this version: {}",
+            "configuration keys with no effect in this version: {}",
             review.idle.join(", ")
         );
     }
@@ -225,7 +226,8 @@ pub(crate) fn log_filter(level: &str) -> String {
         .partition(|choice| is_choice(choice));
     for choice in strange {
         eprintln!(
-            "ignoring `{choice}` in GRACCHUS_LOG: it is neither a level (error, warn, info, debug, trace, off) nor of a part that logs ({})",
+            "ignoring `{choice}` in GRACCHUS_LOG: expected a level (error, warn, info, debug, trace, off) \
+             or a logger ({})",
             PARTS.join(", ")
         );
     }

@@ -20,19 +20,19 @@ pub(crate) struct Whose {
     /// Topic name
     #[arg(short, long, value_name = "NAME")]
     topic: Option<String>,
-    /// A broker's, by its node.id
+    /// Broker id
     #[arg(long, value_name = "ID")]
     broker: Option<i32>,
-    /// Those of all brokers that have nothing else of their own
+    /// Cluster-wide defaults for all brokers
     #[arg(long)]
     all_brokers: bool,
-    /// What a broker logs, by its node.id: a level for each part, until it starts again
+    /// Log levels of the broker with this id; changes last until it restarts
     #[arg(long, value_name = "ID")]
     log: Option<i32>,
     /// Group id
     #[arg(short, long, value_name = "NAME")]
     group: Option<String>,
-    /// Those of a subscription to client metrics
+    /// Client metrics subscription name
     #[arg(long, value_name = "NAME")]
     client_metrics: Option<String>,
 }
@@ -49,8 +49,8 @@ impl Whose {
     }
 
     fn require(&self) -> Result<ConfigResource, Usage> {
-        let missing = "say whose settings: --topic NAME, --broker ID, --all-brokers, --log ID, --group NAME or \
-                       --client-metrics NAME";
+        let missing = "specify a resource: --topic NAME, --broker ID, --all-brokers, --log ID, --group NAME \
+             or --client-metrics NAME";
         self.resource().ok_or_else(|| Usage(missing.to_owned()))
     }
 }
@@ -68,12 +68,12 @@ pub(crate) struct DescribeArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct SetArgs {
-    /// The settings; `KEY+=ITEM` adds to a list, `KEY-=ITEM` takes out of it
+    /// Keys to set; `KEY+=ITEM` appends to a list and `KEY-=ITEM` removes from it
     #[arg(required = true, value_name = "KEY=VALUE", value_parser = change)]
     changes: Vec<(String, ConfigChange)>,
     #[command(flatten)]
     whose: Whose,
-    /// Only say whether they could be set
+    /// Validate the changes without applying them
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -82,7 +82,7 @@ pub(crate) struct SetArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct UnsetArgs {
-    /// The settings that shall be as they are without this
+    /// Keys whose overrides to delete
     #[arg(required = true, value_name = "KEY")]
     keys: Vec<String>,
     #[command(flatten)]
@@ -93,7 +93,7 @@ pub(crate) struct UnsetArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ExplainArgs {
-    /// The setting
+    /// Configuration key
     #[arg(value_name = "KEY")]
     setting: String,
     #[command(flatten)]
@@ -123,8 +123,8 @@ pub(super) async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     entries.retain(|entry| args.all || !entry.is_default());
     if entries.is_empty() && args.cluster.output == Format::Table {
         return output::line(match resource {
-            ConfigResource::AllBrokers => "nothing is set for all brokers",
-            _ => "every setting is as built in; --all shows them",
+            ConfigResource::AllBrokers => "no cluster-wide broker defaults are set",
+            _ => "no overrides; --all includes defaults",
         });
     }
     let rows = entries.iter().map(|entry| {
@@ -137,7 +137,7 @@ pub(super) async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     let values = entries.iter().map(|entry| json!(view(entry, &resource)));
     output::found(
         args.cluster.output,
-        &["SETTING", "VALUE", "FROM"],
+        &["KEY", "VALUE", "SOURCE"],
         rows.collect(),
         &values.collect(),
     )
@@ -145,7 +145,7 @@ pub(super) async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
 
 fn shown(value: Option<&str>, is_sensitive: bool) -> String {
     match is_sensitive {
-        true => "(secret)".to_owned(),
+        true => "(sensitive)".to_owned(),
         false => value.unwrap_or_default().to_owned(),
     }
 }
@@ -196,7 +196,8 @@ pub(super) async fn unset(args: UnsetArgs) -> anyhow::Result<()> {
         |name: &&&str| key(&resource, name).is_none() && !matches!(resource, ConfigResource::Loggers(_));
     for name in names.iter().filter(is_unknown) {
         eprintln!(
-            "warning: there is no setting {name} of {resource}; `gracchus config describe` shows what is set"
+            "warning: unknown configuration key {name} for {resource}; `gracchus config describe` lists the \
+             overrides"
         );
     }
     tell(&args.cluster, &resource, &names, "not set any more")
@@ -218,7 +219,7 @@ pub(super) async fn refuse_unknown(
     unknown.retain(|name| known.iter().all(|entry| entry.name != **name));
     let told = unknown
         .iter()
-        .map(|name| format!("no topic has a setting {name}{}", topic_hint(name)));
+        .map(|name| format!("unknown topic configuration key {name}{}", topic_hint(name)));
     let told: Vec<String> = told.collect();
     anyhow::ensure!(
         told.is_empty(),
@@ -238,7 +239,12 @@ pub(super) fn topic_hint(name: &str) -> String {
 }
 
 fn tell(cluster: &ClusterArgs, resource: &ConfigResource, names: &[&str], done: &str) -> anyhow::Result<()> {
-    let sentence = format!("{resource}: {} {done}", names.join(", "));
+    // `done` is a JSON value that programs compare.
+    let verb = match done {
+        "not set any more" => "unset",
+        other => other,
+    };
+    let sentence = format!("{resource}: {} {verb}", names.join(", "));
     output::done(
         cluster.output,
         &sentence,
@@ -253,16 +259,17 @@ fn warn(resource: &ConfigResource, name: &str) {
     }
     match key(resource, name) {
         Some(key) if !key.is_honoured() => {
-            eprintln!("warning: {name} is kept, and without effect in this version");
+            eprintln!("warning: {name} is stored but has no effect in this version");
         }
         Some(_) => {}
         None => match topic_key(name).map(|key| &key.synonyms) {
             Some(Synonyms::Same(meant) | Synonyms::Units([(meant, _), ..])) => {
                 eprintln!(
-                    "warning: {name} does nothing for brokers; the default of all topics is called {meant}"
+                    "warning: {name} has no effect on brokers; the broker key for the topic default is \
+                     {meant}"
                 );
             }
-            _ => eprintln!("warning: {name} is kept for plug-ins; no broker has such a setting of its own"),
+            _ => eprintln!("warning: {name} is not a broker configuration key; it is stored for plugins"),
         },
     }
 }
@@ -287,9 +294,9 @@ pub(super) async fn explain(args: ExplainArgs) -> anyhow::Result<()> {
         None => None,
     };
     if keys.is_empty() && entry.is_none() {
-        let whose = resource.map_or_else(|| "here".to_owned(), |resource| format!("for {resource}"));
+        let whose = resource.map_or_else(String::new, |resource| format!(" for {resource}"));
         anyhow::bail!(
-            "there is no setting {name} {whose}; docs/reference/configuration.md lists all there are"
+            "unknown configuration key {name}{whose}; see docs/reference/configuration.md"
         );
     }
     let page = explanation(name, &keys, resource.as_ref(), entry.as_ref());
@@ -317,7 +324,7 @@ fn explanation(
         };
         let rows = entry.synonyms.iter().map(row).collect();
         text += "\nprecedence, highest first:\n";
-        text += &output::table(&["FROM", "SETTING", "VALUE"], rows);
+        text += &output::table(&["SOURCE", "KEY", "VALUE"], rows);
     }
     text
 }
@@ -330,7 +337,7 @@ fn page(key: &ConfigKey) -> String {
         Some(text) => text.to_owned(),
     };
     format!(
-        "{} ({})\n  {}\n  takes {}; built in: {default}\n  {}\n",
+        "{} ({})\n  {}\n  valid values: {}; default: {default}\n  {}\n",
         key.name,
         kind(key),
         does(key),
@@ -349,10 +356,10 @@ fn does(key: &ConfigKey) -> String {
 fn kind(key: &ConfigKey) -> String {
     use model::config::Scope;
     let whose = match key.scope {
-        Scope::Broker => "a broker's",
-        Scope::Topic => "a topic's",
-        Scope::Group => "a group's",
-        Scope::ClientMetrics => "client metrics'",
+        Scope::Broker => "broker",
+        Scope::Topic => "topic",
+        Scope::Group => "group",
+        Scope::ClientMetrics => "client metrics",
     };
     let kind = match key.kind {
         Kind::Password => "secret",
@@ -364,8 +371,8 @@ fn kind(key: &ConfigKey) -> String {
 /// How it changes, and from when on a change holds.
 fn changes(key: &ConfigKey) -> &'static str {
     match key.update {
-        Update::ReadOnly => "changes with a restart: it stands in the broker's file or environment",
-        Update::PerListener => "changes while the broker runs, for one listener: as listener.name.NAME.KEY",
+        Update::ReadOnly => "read-only; set it in the broker's file or environment and restart",
+        Update::PerListener => "dynamic per listener, as listener.name.NAME.KEY; no restart needed",
         Update::PerBroker => "dynamic per broker; no restart needed",
         Update::ClusterWide => "dynamic per broker or cluster-wide; no restart needed",
         Update::PerResource => "dynamic; no restart needed",
@@ -379,6 +386,7 @@ fn explanation_json(name: &str, keys: &[&ConfigKey], entry: Option<&ConfigEntry>
             "does": does(key),
             "takes": key.expected(),
             "built_in": key.default,
+            "default": key.default,
             "has_effect": key.is_honoured(),
             "changes": changes(key),
         })
@@ -443,13 +451,13 @@ mod tests {
         let expected = "\
 retention.ms of topic t is 7
 
-retention.ms (a topic's, long)
+retention.ms (topic, long)
   How long records are kept; -1 keeps them for ever.
-  takes a whole number from -1 to 9223372036854775807; built in: 604800000
+  valid values: a whole number from -1 to 9223372036854775807; default: 604800000
   dynamic; no restart needed
 
 precedence, highest first:
-FROM       SETTING               VALUE
+SOURCE     KEY                   VALUE
 topic      retention.ms          7
 built in   log.retention.hours   168
 ";

@@ -20,12 +20,13 @@ const TABLE_ROWS: usize = 10_000;
 
 #[derive(Debug, Args)]
 pub(crate) struct SqlArgs {
-    /// The query. A topic is a table of partition, offset, timestamp, key, value, headers and value_text
+    /// SQL query. Each topic is a table with the columns partition, offset, timestamp, key, value, headers
+    /// and `value_text`
     query: String,
-    /// What sorts, joins and groups may hold, in MiB
+    /// Memory limit for sorts, joins and aggregations, in MiB
     #[arg(long, value_name = "MIB", default_value_t = 1024, value_parser = clap::value_parser!(u32).range(1..))]
     memory: u32,
-    /// How to print: a table of 10,000 rows at most, or all rows as they come, an object a line
+    /// Output format: a table of up to 10,000 rows, or all rows streamed as one JSON object per line
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
     #[command(flatten)]
@@ -33,7 +34,7 @@ pub(crate) struct SqlArgs {
 }
 
 pub(crate) async fn run(args: SqlArgs) -> anyhow::Result<()> {
-    until_signal(Box::pin(ask(&args)), "the query is ended").await
+    until_signal(Box::pin(ask(&args)), "query cancelled").await
 }
 
 async fn ask(args: &SqlArgs) -> anyhow::Result<()> {
@@ -77,7 +78,7 @@ async fn print(mut query: Query, format: Format) -> anyhow::Result<()> {
             Ok(Event::Done(_)) => break Ok(()),
             Ok(Event::Cut(_)) => {
                 warnings.push(format!(
-                    "these are the first {} rows; -o json prints all",
+                    "showing only the first {} rows; -o json prints all",
                     table.len()
                 ));
                 break Ok(());

@@ -19,15 +19,16 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum StorageCommand {
-    /// Make directories into the log directories of a node
+    /// Format a node's log directories
     Format(FormatArgs),
-    /// Say which directories a node has, and whether they are formatted
+    /// Show a node's log directories and whether they are formatted
     Info(InfoArgs),
-    /// Repair what an unclean end left, so that Apache Kafka can take the directories over
+    /// Recover log directories after an unclean shutdown, so that Apache Kafka can use them
     ///
-    /// Ends with 0 when all is well, with 3 when a directory is in order but something is missing or left to see to.
+    /// Exits with 0 on success, and 3 if the directories were recovered but data is missing or needs
+    /// attention.
     Recover(RecoverArgs),
-    /// Print a new id, for a cluster or a directory
+    /// Print a random UUID for a cluster id or directory id
     RandomUuid,
 }
 
@@ -36,19 +37,19 @@ pub(crate) struct FormatArgs {
     /// The node's server.properties
     #[arg(short, long, value_name = "FILE")]
     config: PathBuf,
-    /// The id of the cluster, the same on all of its nodes; with --secure it is made, and kept with the secrets
+    /// Cluster id, the same on all nodes; --secure generates one and stores it with the secrets
     #[arg(short = 't', long, value_name = "ID", required_unless_present = "secure")]
     cluster_id: Option<String>,
-    /// Skip directories that are formatted already
+    /// Skip directories that are already formatted
     #[arg(short = 'g', long)]
     ignore_formatted: bool,
-    /// This node alone is the quorum
+    /// Create a quorum with this node as the only voter
     #[arg(short, long, conflicts_with_all = ["no_initial_controllers", "initial_controllers"])]
     standalone: bool,
-    /// Others are the quorum, and will let this node join
+    /// Format this node to join an existing quorum
     #[arg(short = 'N', long)]
     no_initial_controllers: bool,
-    /// The quorum, as id@host:port:directory separated by commas
+    /// Initial voters, as comma-separated id@host:port:directory-id
     #[arg(
         short = 'I',
         long,
@@ -56,25 +57,25 @@ pub(crate) struct FormatArgs {
         conflicts_with = "no_initial_controllers"
     )]
     initial_controllers: Option<String>,
-    /// The release whose features the cluster begins with [default: 4.4-IV2]
+    /// Release version that sets the initial feature levels [default: 4.4-IV2]
     #[arg(short, long, value_name = "RELEASE")]
     release_version: Option<String>,
-    /// A feature and its level; may be given several times
+    /// Initial level of a feature; repeatable
     #[arg(short, long, value_name = "FEATURE=LEVEL")]
     feature: Vec<String>,
-    /// A user to begin with, the same on every controller: `SCRAM-SHA-256=[name=alice,password=secret]`, or
-    /// `SCRAM-SHA-512=[name=alice,iterations=8192,salt="N3E=",saltedpassword="YCE="]`; may be given several times
+    /// Initial SCRAM credential, the same on every controller: `SCRAM-SHA-256=[name=alice,password=secret]`
+    /// or `SCRAM-SHA-512=[name=alice,iterations=8192,salt="N3E=",saltedpassword="YCE="]`; repeatable
     #[arg(short = 'S', long, value_name = "CREDENTIAL", value_parser = secret)]
     add_scram: Vec<Secret>,
-    /// Close the node with TLS, SCRAM and an authorizer: makes a certificate and the user admin, and changes the node's
-    /// file. Further nodes are formatted the same way, with a copy of the first one's secrets
+    /// Secure the node with TLS, SCRAM and an authorizer: creates a certificate and the user admin, and
+    /// updates the configuration file. Format additional nodes the same way, with a copy of the first node's
+    /// secrets
     #[arg(long)]
     secure: bool,
-    /// The folder of the cluster's secrets [default: `secrets` beside the node's file]
-    #[arg(long, value_name = "FOLDER", requires = "secure")]
+    /// Directory for the cluster's secrets [default: `secrets` next to the configuration file]
+    #[arg(long, value_name = "DIR", requires = "secure")]
     secrets: Option<PathBuf>,
-    /// A name for the certificate beside those in the node's file, as of brokers to come; `*.example.com` for all of a
-    /// domain; may be given several times
+    /// Additional host name for the certificate, such as a future broker or `*.example.com`; repeatable
     #[arg(long, value_name = "NAME", requires = "secure")]
     host: Vec<String>,
 }
@@ -159,14 +160,14 @@ fn run_recover(args: &RecoverArgs) -> anyhow::Result<()> {
         let dir = &repairs.dir;
         output::text(&report(repairs))?;
         if !is_left_in_order(&RealDisk, dir)? {
-            out_of_order.push(format!("{} could not be left in order", dir.display()));
+            out_of_order.push(format!("{} could not be shut down cleanly", dir.display()));
         } else if has_journal(&RealDisk, dir)? {
             out_of_order.push(format!(
-                "{} still has records of partitions that could not be opened",
+                "the journal in {} still has records for partitions that could not be opened",
                 dir.display()
             ));
         } else {
-            output::line(&format!("{} is as a clean stop leaves it.", dir.display()))?;
+            output::line(&format!("{} is now in a clean shutdown state", dir.display()))?;
         }
     }
     // Of a directory that could not be opened nothing is known, least of all that it is in order.
@@ -185,13 +186,13 @@ fn run_recover(args: &RecoverArgs) -> anyhow::Result<()> {
 fn report(repairs: &Repairs) -> String {
     let dir = repairs.dir.display();
     let found = match repairs.shutdown {
-        Shutdown::Clean => "was left in order",
-        Shutdown::Unclean => "was not left in order",
+        Shutdown::Clean => "clean shutdown",
+        Shutdown::Unclean => "unclean shutdown",
     };
     let done = match repairs.logs {
-        0 => "there was nothing to repair".to_owned(),
+        0 => "nothing to recover".to_owned(),
         logs => format!(
-            "repaired {}: {} cut off behind their last sound batch, {} brought back from the journal",
+            "recovered {}, truncated {} after the last valid batch, replayed {} bytes from the journal",
             counted(logs, "log"),
             counted(repairs.cut_bytes, "byte"),
             repairs.replayed_bytes
@@ -199,8 +200,8 @@ fn report(repairs: &Repairs) -> String {
     };
     let left: String = repairs.left.iter().map(|line| format!("  {line}\n")).collect();
     match left.is_empty() {
-        true => format!("{dir} {found}; {done}.\n"),
-        false => format!("{dir} {found}; {done}. Left to see to:\n{left}"),
+        true => format!("{dir}: {found}; {done}\n"),
+        false => format!("{dir}: {found}; {done}; needs attention:\n{left}"),
     }
 }
 
@@ -293,15 +294,15 @@ mod tests {
         };
         assert_eq!(
             report(&repairs),
-            "/data was left in order; there was nothing to repair.\n"
+            "/data: clean shutdown; nothing to recover\n"
         );
         repairs.shutdown = Shutdown::Unclean;
         (repairs.logs, repairs.cut_bytes, repairs.replayed_bytes) = (3, 70, 500);
         repairs.left.push("t-0 is offline".to_owned());
         assert_eq!(
             report(&repairs),
-            "/data was not left in order; repaired 3 logs: 70 bytes cut off behind their last sound batch, 500 brought \
-             back from the journal. Left to see to:\n  t-0 is offline\n"
+            "/data: unclean shutdown; recovered 3 logs, truncated 70 bytes after the last valid batch, \
+             replayed 500 bytes from the journal; needs attention:\n  t-0 is offline\n"
         );
     }
 

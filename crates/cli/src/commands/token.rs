@@ -14,25 +14,25 @@ use crate::times::{Moment, period_ms};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TokenCommand {
-    /// Make a token, which logs in with the rights of its owner, and print the settings for that
+    /// Create a token that authenticates as its owner, and print the client configuration for it
     Create(CreateArgs),
-    /// Have a token last longer, up to the end of its lifetime
+    /// Renew a token, up to its maximum lifetime
     Renew(RenewArgs),
-    /// End a token
+    /// Expire a token
     Expire(ExpireArgs),
-    /// Show the tokens that you own, may renew or may see
+    /// List the tokens that you own, can renew or can describe
     List(ListArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateArgs {
-    /// Whose rights it has [default: yours]
+    /// Token owner [default: the authenticated principal]
     #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
     owner: Option<String>,
-    /// Who else may renew and end it; may be given several times
+    /// Additional principal that can renew and expire the token; repeatable
     #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
     renewer: Vec<String>,
-    /// How long it can be renewed, such as 12h or 3d [default: delegation.token.max.lifetime.ms]
+    /// Maximum lifetime, such as 12h or 3d [default: delegation.token.max.lifetime.ms]
     #[arg(long, value_name = "PERIOD", value_parser = period_ms)]
     lifetime: Option<i64>,
     #[command(flatten)]
@@ -41,9 +41,9 @@ pub(crate) struct CreateArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct RenewArgs {
-    /// The token's id
+    /// Token id
     id: String,
-    /// For how long from now, such as 30m [default: delegation.token.expiry.time.ms]
+    /// Renewal period from now, such as 30m [default: delegation.token.expiry.time.ms]
     #[arg(long = "for", value_name = "PERIOD", value_parser = period_ms)]
     period: Option<i64>,
     #[command(flatten)]
@@ -52,12 +52,12 @@ pub(crate) struct RenewArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ExpireArgs {
-    /// The token's id
+    /// Token id
     id: String,
-    /// After so long from now, such as 10m [default: at once]
+    /// Expire after this period, such as 10m [default: immediately]
     #[arg(long, value_name = "PERIOD", value_parser = period_ms)]
     after: Option<i64>,
-    /// End it, instead of only showing it
+    /// Expire the token [default: dry run]
     #[arg(long)]
     execute: bool,
     #[command(flatten)]
@@ -66,7 +66,7 @@ pub(crate) struct ExpireArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
-    /// Only those that this one owns or may renew; may be given several times
+    /// Only tokens that this principal owns or can renew; repeatable
     #[arg(long, value_name = "PRINCIPAL", value_parser = principal)]
     owner: Vec<String>,
     #[command(flatten)]
@@ -104,7 +104,7 @@ async fn create(args: CreateArgs) -> anyhow::Result<()> {
          tokenauth=\"true\";"
     );
     let sentence = format!(
-        "created token {id} of {}; it ends {}\nit logs in by SCRAM with\nsasl.jaas.config={jaas}",
+        "created token {id} for {}; expires {}\nauthenticate with SCRAM and:\nsasl.jaas.config={jaas}",
         output::harmless(&token.owner),
         Moment(token.expires_ms).shown()
     );
@@ -119,7 +119,7 @@ async fn find(client: &Client, id: &str) -> anyhow::Result<DelegationToken> {
     let tokens = client.describe_tokens(&[]).await?;
     let found = tokens.into_iter().find(|token| token.id == id);
     found.ok_or_else(|| {
-        anyhow::anyhow!("there is no token {id} that you may see; `gracchus token list` names them")
+        anyhow::anyhow!("token {id} does not exist, or you are not authorized to describe it; see `gracchus token list`")
     })
 }
 
@@ -138,8 +138,8 @@ async fn expire(args: ExpireArgs) -> anyhow::Result<()> {
     }
     show(&args.cluster, &[token])?;
     match (args.execute, args.after) {
-        (true, None) => eprintln!("ended token {}", args.id),
-        (true, Some(_)) => eprintln!("set the end of token {}", args.id),
+        (true, None) => eprintln!("expired token {}", args.id),
+        (true, Some(_)) => eprintln!("set the expiry time of token {}", args.id),
         (false, _) => say_not_executed(),
     }
     Ok(())
@@ -156,7 +156,7 @@ fn show(cluster: &ClusterArgs, tokens: &[DelegationToken]) -> anyhow::Result<()>
             Moment(token.max_ms).clock(),
         ]
     };
-    let columns = ["TOKEN", "OWNER", "REQUESTER", "RENEWERS", "ENDS", "AT THE LATEST"];
+    let columns = ["TOKEN", "OWNER", "REQUESTER", "RENEWERS", "EXPIRES", "MAX EXPIRY"];
     let json: Value = tokens.iter().map(value).collect();
     output::found(cluster.output, &columns, tokens.iter().map(row).collect(), &json)
 }

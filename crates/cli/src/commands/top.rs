@@ -22,11 +22,11 @@ const ROWS: usize = 20;
 
 #[derive(Debug, Args)]
 pub(crate) struct TopArgs {
-    /// Seconds between two looks
+    /// Refresh interval in seconds
     #[arg(short, long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..))]
     interval: u64,
-    /// End after this many looks
-    #[arg(short = 'n', long, value_name = "N")]
+    /// Exit after this many refreshes
+    #[arg(short = 'n', long = "iterations", alias = "looks", value_name = "N")]
     looks: Option<u64>,
     #[command(flatten)]
     connect: Connect,

@@ -17,13 +17,13 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TopicCommand {
-    /// Make a topic
+    /// Create a topic
     Create(CreateArgs),
-    /// Name all topics
+    /// List topics
     List(ListArgs),
-    /// Show topics, their settings and their partitions
+    /// Show the configuration and partitions of topics
     Describe(DescribeArgs),
-    /// Change the settings of a topic, or give it more partitions
+    /// Change a topic's configuration or add partitions
     Alter(AlterArgs),
     /// Delete topics and all their records
     Delete(DeleteArgs),
@@ -31,21 +31,21 @@ pub(crate) enum TopicCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct CreateArgs {
-    /// The topic's name
+    /// Topic name
     name: String,
-    /// How many partitions [default: the broker's num.partitions]
+    /// Number of partitions [default: the broker's num.partitions]
     #[arg(short, long)]
     partitions: Option<i32>,
-    /// How many copies of each partition [default: the broker's default.replication.factor]
+    /// Replication factor [default: the broker's default.replication.factor]
     #[arg(short, long)]
     replication_factor: Option<i16>,
-    /// A setting of the topic; may be given several times
+    /// Topic configuration override; repeatable
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = key_value)]
     config: Vec<(String, String)>,
-    /// Succeed when the topic exists already
+    /// Succeed if the topic already exists
     #[arg(long)]
     if_not_exists: bool,
-    /// Only say whether it could be made
+    /// Validate the request without creating the topic
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -54,7 +54,7 @@ pub(crate) struct CreateArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
-    /// Name the broker's own topics too
+    /// Include internal topics
     #[arg(short, long)]
     internal: bool,
     #[command(flatten)]
@@ -63,9 +63,9 @@ pub(crate) struct ListArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DescribeArgs {
-    /// The topics' names [default: all]
+    /// Topic names [default: all]
     names: Vec<String>,
-    /// With all topics: the broker's own too
+    /// Include internal topics when describing all topics
     #[arg(short, long)]
     internal: bool,
     #[command(flatten)]
@@ -75,15 +75,16 @@ pub(crate) struct DescribeArgs {
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("changes").required(true).multiple(true).args(["partitions", "config", "unset"]))]
 pub(crate) struct AlterArgs {
-    /// The topic's name
+    /// Topic name
     name: String,
-    /// How many partitions it shall have in all
+    /// New total number of partitions
     #[arg(short, long)]
     partitions: Option<i32>,
-    /// A setting of the topic; `KEY+=ITEM` adds to a list, `KEY-=ITEM` takes out of it; may be given several times
+    /// Topic configuration override; `KEY+=ITEM` appends to a list and `KEY-=ITEM` removes from it;
+    /// repeatable
     #[arg(short, long, value_name = "KEY=VALUE", value_parser = change)]
     config: Vec<(String, ConfigChange)>,
-    /// A setting that shall be as the brokers have it; may be given several times
+    /// Delete the override of this key, restoring the broker default; repeatable
     #[arg(short, long, value_name = "KEY")]
     unset: Vec<String>,
     #[command(flatten)]
@@ -92,10 +93,10 @@ pub(crate) struct AlterArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArgs {
-    /// The topics' names
+    /// Topic names
     #[arg(required = true)]
     names: Vec<String>,
-    /// Succeed when a topic does not exist
+    /// Succeed if a topic does not exist
     #[arg(long)]
     if_exists: bool,
     /// Do not ask for confirmation on a terminal
@@ -110,7 +111,7 @@ pub(crate) struct DeleteArgs {
 pub(crate) struct ClusterArgs {
     #[command(flatten)]
     pub(crate) connect: Connect,
-    /// How to print the result
+    /// Output format
     #[arg(short, long, value_enum, default_value_t)]
     pub(crate) output: Format,
 }
@@ -143,7 +144,7 @@ async fn create_command(args: CreateArgs) -> anyhow::Result<()> {
         Ok(()) if args.dry_run => format!("topic {} could be created", args.name),
         Ok(()) => format!("created topic {}", args.name),
         Err(error) if args.if_not_exists && error.code() == Some(ErrorCode::TopicAlreadyExists) => {
-            format!("topic {} exists already", args.name)
+            format!("topic {} already exists", args.name)
         }
         Err(error) => return Err(every_mistake(&topic, error)),
     };
@@ -185,12 +186,12 @@ async fn list_command(args: ListArgs) -> anyhow::Result<()> {
     let names = all_names(&client, args.internal).await?;
     let topics = output::values(&topics::rows(&client, &names).await?);
     if topics.is_empty() && args.cluster.output == Format::Table {
-        return output::line("there are no topics; `gracchus topic create NAME` makes one");
+        return output::line("no topics; create one with `gracchus topic create NAME`");
     }
     let columns = [
         "topic",
         "partitions",
-        "replication_factor as REPLICATION",
+        "replication_factor as REPLICATION FACTOR",
         "records",
         "bytes",
     ];
@@ -229,13 +230,13 @@ async fn alter_command(args: AlterArgs) -> anyhow::Result<()> {
     }
     if !changes.is_empty() {
         client.alter_configs(&topic, &changes, CreateMode::Create).await?;
-        done.push(format!("has other settings now: {}", names.join(", ")));
+        done.push(format!("updated {}", names.join(", ")));
     }
     done.extend(
         args.partitions
-            .map(|partitions| format!("has {} now", counted(partitions, "partition"))),
+            .map(|partitions| format!("now has {}", counted(partitions, "partition"))),
     );
-    let sentence = format!("topic {} {}", args.name, done.join(", and "));
+    let sentence = format!("topic {}: {}", args.name, done.join("; "));
     let json = json!({ "topic": args.name, "partitions": args.partitions, "settings": names });
     output::done(args.cluster.output, &sentence, &json)
 }
@@ -294,13 +295,13 @@ fn topic_page(topic: &Topic) -> String {
             .count()
     });
     let (name, count, id) = (&topic.topic, topic.partitions.len(), &topic.id);
-    let mut page = format!("topic {name}: partitions {count}, copies {copies}, id {id}\n");
+    let mut page = format!("topic {name}: partitions {count}, replication factor {copies}, id {id}\n");
     if !topic.settings.is_empty() {
         let settings = topic
             .settings
             .iter()
             .map(|(name, value)| format!("{name}={}", value.as_deref().unwrap_or_default()));
-        page += &format!("settings: {}\n", output::joined(settings, " "));
+        page += &format!("configuration: {}\n", output::joined(settings, " "));
     }
     let mut partitions = output::values(&topic.partitions);
     for partition in partitions.iter_mut().filter(|it| it["leader"].is_null()) {
@@ -312,7 +313,7 @@ fn topic_page(topic: &Topic) -> String {
 /// The columns of a topic's partitions. Those of eligible leaders come where there are any (KIP-966), those of
 /// moves likewise.
 fn columns(partitions: &[Partition]) -> Vec<&'static str> {
-    let mut columns = vec!["partition", "leader", "replicas", "isr as IN SYNC"];
+    let mut columns = vec!["partition", "leader", "replicas", "isr"];
     let all = || partitions.iter();
     if all().any(|it| !it.adding_replicas.is_empty() || !it.removing_replicas.is_empty()) {
         columns.extend(["adding_replicas as ADDING", "removing_replicas as REMOVING"]);
@@ -320,8 +321,8 @@ fn columns(partitions: &[Partition]) -> Vec<&'static str> {
     let is_any = |ids: &Option<Vec<i32>>| ids.as_ref().is_some_and(|ids| !ids.is_empty());
     if all().any(|it| is_any(&it.eligible_leader_replicas) || is_any(&it.last_known_eligible_leader_replicas))
     {
-        columns.push("eligible_leader_replicas as ELIGIBLE");
-        columns.push("last_known_eligible_leader_replicas as LAST KNOWN");
+        columns.push("eligible_leader_replicas as ELR");
+        columns.push("last_known_eligible_leader_replicas as LAST KNOWN ELR");
     }
     columns.extend(["start", "end", "records", "bytes"]);
     columns

@@ -14,22 +14,24 @@ use crate::output::{self, dash, joined};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum TransactionCommand {
-    /// List transactional ids: who has them, how far they are, since when
+    /// List transactional ids with their state, age and producer
     List(ListArgs),
-    /// Show what its coordinator knows of a transactional id
+    /// Show the coordinator's state for a transactional id
     Describe(DescribeArgs),
-    /// Abort the open transaction of an id, so that readers go on; its producer can write no more. Or one that hangs
+    /// Abort the open transaction of a transactional id and fence its producer, or abort a hanging
+    /// transaction
     Abort(AbortArgs),
-    /// Find transactions that are open in a partition and that no coordinator will end: readers wait for them for ever
+    /// Find hanging transactions, which no coordinator will complete and which block `read_committed`
+    /// consumers
     FindHanging(FindArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
-    /// Only transactions that are open, the oldest first: readers of what is committed wait for them
+    /// Only open transactions, oldest first; they block `read_committed` consumers
     #[arg(long)]
     open: bool,
-    /// Only transactions that hang, however young, with producer, host and age
+    /// Only hanging transactions of any age, with producer, host and age
     #[arg(long, conflicts_with = "open")]
     hanging: bool,
     #[command(flatten)]
@@ -38,7 +40,7 @@ pub(crate) struct ListArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct DescribeArgs {
-    /// The transactional id
+    /// Transactional id
     id: String,
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -46,16 +48,16 @@ pub(crate) struct DescribeArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct AbortArgs {
-    /// The transactional id
+    /// Transactional id
     #[arg(required_unless_present = "topic", conflicts_with_all = ["topic", "partition", "start_offset"])]
     id: Option<String>,
-    /// Instead of an id: the topic in which a transaction hangs
+    /// Topic of a hanging transaction, instead of a transactional id
     #[arg(short, long, requires_all = ["partition", "start_offset"])]
     topic: Option<String>,
-    /// Its partition
+    /// Partition of the hanging transaction
     #[arg(short, long)]
     partition: Option<i32>,
-    /// Where it begins, as `txn find-hanging` shows it
+    /// Start offset of the hanging transaction, as shown by `txn find-hanging`
     #[arg(long, value_name = "OFFSET")]
     start_offset: Option<i64>,
     #[command(flatten)]
@@ -67,10 +69,10 @@ pub(crate) const IDLE_MINUTES: u32 = 15;
 
 #[derive(Debug, Args)]
 pub(crate) struct FindArgs {
-    /// Only in this topic [default: all]
+    /// Search only this topic [default: all]
     #[arg(short, long)]
     topic: Option<String>,
-    /// Only those that were last written to more than so many minutes ago [default: the brokers'
+    /// Only transactions idle for more than this many minutes [default: the brokers'
     /// transaction.max.timeout.ms]
     #[arg(long, value_name = "MINUTES")]
     idle: Option<u32>,
@@ -98,7 +100,7 @@ async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     let mut heads = HEADS.to_vec();
     // Before the partitions, which may be many.
     cells.insert(3, format!("{} ms", known.timeout_ms));
-    heads.insert(3, "TIME-OUT");
+    heads.insert(3, "TIMEOUT");
     output::found(args.cluster.output, &heads, vec![cells], &json!(known))
 }
 
@@ -107,7 +109,7 @@ async fn abort(args: AbortArgs) -> anyhow::Result<()> {
     let (Some(topic), Some(index), Some(offset)) = (args.topic, args.partition, args.start_offset) else {
         let id = args.id.unwrap_or_default();
         client.abort_transaction(&id).await?;
-        let sentence = format!("whatever {id} had open is aborted, and its producer shut out");
+        let sentence = format!("aborted any open transaction of {id} and fenced its producer");
         return output::done(args.cluster.output, &sentence, &json!({ "aborted": id }));
     };
     let partition = TopicPartition::new(topic.as_str(), index);
@@ -115,7 +117,7 @@ async fn abort(args: AbortArgs) -> anyhow::Result<()> {
     client
         .abort_in_partition(&partition, producer.abort_marker())
         .await?;
-    let sentence = format!("the transaction at offset {offset} of {partition} is aborted");
+    let sentence = format!("aborted the transaction at offset {offset} of {partition}");
     output::done(
         args.cluster.output,
         &sentence,
@@ -153,8 +155,8 @@ async fn show_hanging(
             .try_for_each(|it| output::line(&json!(it).to_string()));
     }
     if hanging.is_empty() {
-        let idle = idle_ms.map(|idle_ms| format!(" that is idle for more than {} s", idle_ms / 1_000));
-        return output::line(&format!("no transaction hangs{}", idle.unwrap_or_default()));
+        let idle = idle_ms.map(|idle_ms| format!(" idle for more than {} s", idle_ms / 1_000));
+        return output::line(&format!("no hanging transactions{}", idle.unwrap_or_default()));
     }
     let since = |then_ms: i64| format!("{} s", now_ms.saturating_sub(then_ms).max(0) / 1_000);
     let rows = hanging.iter().map(|producer| {
@@ -182,7 +184,7 @@ async fn show_hanging(
         "ID",
     ];
     output::text(&output::table(&heads, rows.collect()))?;
-    eprintln!("`gracchus txn abort --topic TOPIC --partition N --start-offset OFFSET` aborts one");
+    eprintln!("abort one with `gracchus txn abort --topic TOPIC --partition N --start-offset OFFSET`");
     Ok(())
 }
 

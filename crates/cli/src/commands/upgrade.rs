@@ -16,20 +16,21 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum UpgradeCommand {
-    /// Show what each node runs, what finalising would change, and whether that can be undone
+    /// Show each node's version, what finalizing would change, and whether it can be undone
     Status(ClusterArgs),
-    /// Allow the formats of this version, once all nodes run it; until then the version before starts on the same disks
+    /// Enable this version's formats once all nodes run it; until then you can roll back to the previous
+    /// version
     Finalize(FinalizeArgs),
-    /// Take the level of Gracchus's own formats back, as long as nothing was written in them
+    /// Lower the gracchus.format level, if nothing has been written in the newer formats
     Undo(UndoArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct FinalizeArgs {
-    /// Also make the changes that cannot be undone
-    #[arg(long)]
+    /// Also apply changes that cannot be undone
+    #[arg(long = "irreversible", alias = "for-good")]
     for_good: bool,
-    /// Only say whether it could be done
+    /// Validate the changes without applying them
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -38,7 +39,7 @@ pub(crate) struct FinalizeArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct UndoArgs {
-    /// The level of gracchus.format to go back to [default: the one before]
+    /// Target level of gracchus.format [default: the previous level]
     #[arg(long, value_name = "LEVEL")]
     to: Option<i16>,
     #[command(flatten)]
@@ -68,8 +69,8 @@ pub(crate) async fn run(command: UpgradeCommand) -> anyhow::Result<()> {
 
 async fn releases(client: &Client) -> anyhow::Result<Releases> {
     client.describe_releases().await?.context(
-        "the active controller runs an earlier version, or Apache Kafka: nothing can be finalised before all nodes run this \
-         one; `kafka-features describe` shows the levels in force",
+        "the active controller runs an earlier version or Apache Kafka; upgrade all nodes before finalizing \
+         (`kafka-features describe` shows the finalized levels)",
     )
 }
 
@@ -78,7 +79,8 @@ async fn finalize(args: &FinalizeArgs) -> anyhow::Result<()> {
     let steps = steps(&releases(&client).await?);
     if let Some(step) = steps.iter().find(|step| !step.lacking.is_empty()) {
         bail!(
-            "nothing was changed: {} {} is not supported by {}; upgrade each, or unregister one that is gone for good",
+            "nothing was changed: {} {} is not supported by {}; upgrade these nodes, or unregister those \
+             that were permanently removed",
             step.feature,
             step.to,
             step.lacking.join(", ")
@@ -89,7 +91,7 @@ async fn finalize(args: &FinalizeArgs) -> anyhow::Result<()> {
         .find(|step| step.is_for_good() && !args.for_good && !args.dry_run)
     {
         bail!(
-            "nothing was changed: {}; --for-good does it all the same",
+            "nothing was changed: {}; add --irreversible to finalize anyway",
             step.line()
         );
     }
@@ -98,11 +100,11 @@ async fn finalize(args: &FinalizeArgs) -> anyhow::Result<()> {
         .map(|step| (step.feature.to_owned(), step.to))
         .collect();
     let (mode, done) = match args.dry_run {
-        true => (CreateMode::ValidateOnly, "can be finalised"),
-        false => (CreateMode::Create, "finalised"),
+        true => (CreateMode::ValidateOnly, "can be finalized"),
+        false => (CreateMode::Create, "finalized"),
     };
     let sentence = match steps.is_empty() {
-        true => "there is nothing to finalise".to_owned(),
+        true => "nothing to finalize".to_owned(),
         false => {
             update(&client, &levels, FeatureChange::Upgrade, mode).await?;
             let lines: Vec<String> = steps.iter().map(Step::line).collect();
@@ -120,8 +122,8 @@ async fn undo(args: &UndoArgs) -> anyhow::Result<()> {
     let levels = BTreeMap::from([(FORMAT.to_owned(), to)]);
     update(&client, &levels, FeatureChange::SafeDowngrade, CreateMode::Create).await?;
     let sentence = format!(
-        "{FORMAT} is at level {to}: a version that knows that level starts on each node that has heard of this, as those do \
-         that run now"
+        "{FORMAT} is now at level {to}; a version that supports this level can start on any node that has \
+         received the change, which includes all running nodes"
     );
     output::done(args.cluster.output, &sentence, &json!({ "levels": levels }))
 }
@@ -213,14 +215,14 @@ impl Step {
         let own = OwnFormat::ALL.into_iter().filter(|format| format.level() > *from);
         let own = own.map(|format| {
             let (brings, until) = (format.brings(), format.is_final_after());
-            format!("{brings}; `gracchus upgrade undo` takes it back until {until}")
+            format!("{brings}; reversible with `gracchus upgrade undo` until {until}")
         });
         let meaning = match *feature {
             FORMAT => {
-                own.collect::<Vec<_>>().join("; ") + "; earlier versions and Apache Kafka do not start then"
+                own.collect::<Vec<_>>().join("; ") + "; earlier versions and Apache Kafka can no longer start"
             }
             METADATA_VERSION => "cannot be undone".to_owned(),
-            _ => "`kafka-features downgrade` takes it back".to_owned(),
+            _ => "reversible with `kafka-features downgrade`".to_owned(),
         };
         format!("{feature} from {from} to {to}: {meaning}")
     }
@@ -233,7 +235,7 @@ fn page(releases: &Releases) -> String {
             format!(
                 "{}{}",
                 role(node),
-                if node.is_fenced { ", not there" } else { "" }
+                if node.is_fenced { " (fenced)" } else { "" }
             ),
             node.version
                 .clone()
@@ -242,24 +244,24 @@ fn page(releases: &Releases) -> String {
             highest(node, METADATA_VERSION).to_string(),
         ]
     };
-    let columns = ["NODE", "ROLE", "RUNS", "FORMAT UP TO", "METADATA UP TO"];
+    let columns = ["NODE", "ROLE", "VERSION", "MAX FORMAT", "MAX METADATA VERSION"];
     let mut page = output::table(&columns, releases.nodes.iter().map(row).collect());
     let (format, metadata) = (level(releases, FORMAT), level(releases, METADATA_VERSION));
-    page += &format!("\nin force: {FORMAT} {format}, {METADATA_VERSION} {metadata}\n");
+    page += &format!("\nfinalized levels: {FORMAT} {format}, {METADATA_VERSION} {metadata}\n");
     page += match (format, can_undo(releases)) {
-        (0, _) => "every version that supports these levels starts on the same disks\n",
-        (_, true) => "earlier versions do not start; `gracchus upgrade undo` lets them again\n",
-        (_, false) => "earlier versions do not start, and that cannot be undone: the quorum was recovered\n",
+        (0, _) => "any version that supports these levels can start on the same disks\n",
+        (_, true) => "earlier versions cannot start; run `gracchus upgrade undo` to allow a rollback\n",
+        (_, false) => "earlier versions cannot start, and this cannot be undone because the quorum was recovered\n",
     };
     let steps = steps(releases);
     page += match steps.is_empty() {
-        true => "there is nothing to finalise\n",
-        false => "`gracchus upgrade finalize` would raise\n",
+        true => "nothing to finalize\n",
+        false => "`gracchus upgrade finalize` would raise:\n",
     };
     for step in steps {
         page += &format!("  {}\n", step.line());
         if !step.lacking.is_empty() {
-            page += &format!("    not before these support it: {}\n", step.lacking.join(", "));
+            page += &format!("    not yet supported by: {}\n", step.lacking.join(", "));
         }
     }
     page
@@ -285,6 +287,7 @@ fn value(releases: &Releases) -> Value {
             "from": step.from,
             "to": step.to,
             "for_good": step.is_for_good(),
+            "irreversible": step.is_for_good(),
             "lacking": step.lacking,
         })
     };

@@ -24,19 +24,19 @@ const PASSWORD_BYTES_MAX: usize = 4096;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum UserCommand {
-    /// Name the users, and the mechanisms that each can log in by
+    /// List users and their SCRAM mechanisms
     List(ClusterArgs),
-    /// Make a user; a password is made too and printed once, unless --password-file has one
+    /// Add a user; generates a password and prints it once, unless --password-file is set
     Add(AddArgs),
-    /// Give a user another password, for all its mechanisms
+    /// Change a user's password for all its mechanisms
     SetPassword(PasswordArgs),
-    /// Remove users; their ACLs, tokens and open connections stay
+    /// Remove users; their ACLs, tokens and open connections are not affected
     Remove(RemoveArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct AddArgs {
-    /// SCRAM-SHA-256 or SCRAM-SHA-512 alone [default: both]
+    /// Use only this mechanism: SCRAM-SHA-256 or SCRAM-SHA-512 [default: both]
     #[arg(short, long, value_parser = mechanism)]
     mechanism: Option<ScramMechanism>,
     #[command(flatten)]
@@ -45,12 +45,12 @@ pub(crate) struct AddArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct PasswordArgs {
-    /// The user's name, without `User:`
+    /// User name, without `User:`
     name: String,
-    /// A file with the password as its one line; `-` is the standard input [default: one is made]
+    /// File with the password on a single line, or `-` for standard input [default: generate a password]
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
-    /// How often the password is hashed, 4096 to 16384 [default: 4096, or as before]
+    /// SCRAM iteration count, 4096 to 16384 [default: 4096, or the current count]
     #[arg(long, value_parser = iterations)]
     iterations: Option<NonZeroU32>,
     #[command(flatten)]
@@ -59,10 +59,10 @@ pub(crate) struct PasswordArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct RemoveArgs {
-    /// The users' names
+    /// User names
     #[arg(required = true)]
     names: Vec<String>,
-    /// Remove them, instead of only showing what would go
+    /// Remove the users [default: dry run]
     #[arg(long)]
     execute: bool,
     #[command(flatten)]
@@ -109,7 +109,7 @@ fn show(cluster: &ClusterArgs, all: &[Credential]) -> anyhow::Result<()> {
 async fn existing(client: &Client, name: &str) -> anyhow::Result<Vec<CredentialDescription>> {
     let credentials = credentials_of(client, name).await?;
     if credentials.is_empty() {
-        anyhow::bail!("there is no user {name}; `gracchus user list` names those there are");
+        anyhow::bail!("user {name} does not exist; list users with `gracchus user list`");
     }
     Ok(credentials)
 }
@@ -117,13 +117,13 @@ async fn existing(client: &Client, name: &str) -> anyhow::Result<Vec<CredentialD
 async fn add(args: AddArgs) -> anyhow::Result<()> {
     let user = &args.user;
     if let Some(bare) = user.name.strip_prefix("User:") {
-        return Err(Usage(format!("a user is named without its type, as {bare}")).into());
+        return Err(Usage(format!("specify the user name without `User:`, as in {bare}")).into());
     }
     let password = user.password()?;
     let client = user.cluster.connect.client().await?;
     if !credentials_of(&client, &user.name).await?.is_empty() {
         anyhow::bail!(
-            "user {} exists already; `gracchus user set-password` changes the password",
+            "user {} already exists; change the password with `gracchus user set-password`",
             user.name
         );
     }
@@ -176,7 +176,7 @@ impl PasswordArgs {
     fn tell(&self, done: &str, password: &Secret) -> anyhow::Result<()> {
         let made = self.password_file.is_none().then(|| password.expose());
         let sentence = match made {
-            Some(password) => format!("{done} {}; its password is shown only now: {password}", self.name),
+            Some(password) => format!("{done} {}; password (not shown again): {password}", self.name),
             None => format!("{done} {}", self.name),
         };
         output::done(
@@ -206,7 +206,7 @@ fn password_in(text: &str) -> Result<Secret, Usage> {
     let (line, rest) = text.split_once(['\r', '\n']).unwrap_or((text, ""));
     if line.is_empty() || !rest.trim().is_empty() || text.len() > PASSWORD_BYTES_MAX {
         return Err(Usage(format!(
-            "a password is one line of 1 to {PASSWORD_BYTES_MAX} bytes"
+            "the password must be a single line of 1 to {PASSWORD_BYTES_MAX} bytes"
         )));
     }
     Ok(Secret::new(line))

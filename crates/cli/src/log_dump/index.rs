@@ -25,7 +25,7 @@ struct Place {
 fn batches_of(disk: &dyn Disk, index: &Path) -> anyhow::Result<Vec<Place>> {
     let log = index.with_extension("log");
     let reader = SegmentReader::open(disk, &log)
-        .with_context(|| format!("{} is needed to check the index beside it", log.display()))?;
+        .with_context(|| format!("cannot open {}, which is needed to verify its index", log.display()))?;
     let mut reached = i64::MIN;
     let sound = reader.map_while(Result::ok).map(|stored| {
         let last_offset = stored.entry.last_offset().0;
@@ -44,7 +44,7 @@ fn base_offset(path: &Path) -> anyhow::Result<i64> {
     let base = base_offset_of(path).map(|offset| offset.0);
     base.with_context(|| {
         format!(
-            "{}: the name of an index is its first offset in 20 digits",
+            "invalid index file name {}: expected the base offset as 20 digits",
             path.display()
         )
     })

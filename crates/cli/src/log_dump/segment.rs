@@ -64,7 +64,7 @@ fn say_where_it_starts(path: &Path, out: &mut dyn Write) -> anyhow::Result<()> {
         writeln!(out, "Log starting offset: {offset}")?;
     } else {
         anyhow::bail!(
-            "{}: the name of a segment is its first offset in 20 digits",
+            "invalid segment file name {}: expected the base offset as 20 digits",
             path.display()
         );
     }
@@ -138,7 +138,7 @@ fn dump_records(
     (last_offset, findings): (&mut i64, &mut Findings),
     out: &mut dyn Write,
 ) -> anyhow::Result<()> {
-    let unreadable = |error| format!("| the records cannot be read: {error}");
+    let unreadable = |error| format!("| cannot read the records: {error}");
     let records = match entry.records(DecompressionLimit::FORMAT) {
         Ok(records) => records,
         Err(error) => return Ok(writeln!(out, "{}", unreadable(error))?),

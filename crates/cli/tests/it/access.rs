@@ -146,7 +146,7 @@ fn users_come_with_a_password(node: &Secured) {
     let added: Value = serde_json::from_str(&node.admin("user add alice -o json")).unwrap();
     node.login("alice", "alice", added["password"].as_str().unwrap());
     node.until("alice", "topic list", 0, "");
-    node.until("admin", "user add alice", 1, "exists already");
+    node.until("admin", "user add alice", 1, "already exists");
     let told = node
         .run("admin", "user set-password alice --password-file -", "other\n")
         .ok();
@@ -212,7 +212,7 @@ fn tokens_stand_for_their_owner(node: &Secured) {
     );
     node.until("alice", "kafka-delegation-tokens --describe", 0, password);
     node.run("alice", &format!("token renew {id} --for 1h"), "").ok();
-    node.does("alice", &format!("token expire {id} --execute"), "ended token ");
+    node.does("alice", &format!("token expire {id} --execute"), "expired token ");
     node.until("token", "topic list", 1, "authentication with");
 }
 

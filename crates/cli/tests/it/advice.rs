@@ -57,12 +57,12 @@ fn a_mistake_is_told_with_what_would_be_right() {
         (
             "topic alter t --unset nonsense",
             1,
-            "no topic has a setting nonsense",
+            "unknown topic configuration key nonsense",
         ),
         (
             "config unset nonsense --topic t",
             1,
-            "no topic has a setting nonsense",
+            "unknown topic configuration key nonsense",
         ),
         ("topic alter t", 2, "--unset"),
         ("topic alter t -c retension.ms=3", 1, "did you mean retention.ms?"),
@@ -72,10 +72,10 @@ fn a_mistake_is_told_with_what_would_be_right() {
             "did you mean retention.ms?",
         ),
         ("consume t --offset soon", 2, "@MILLISECONDS"),
-        ("consume t --offset 1798224258000", 1, "as @1798224258000"),
-        ("group reset g -t t --to 1798224258000", 0, "as @1798224258000"),
+        ("consume t --offset 1798224258000", 1, "write @1798224258000"),
+        ("group reset g -t t --to 1798224258000", 0, "write @1798224258000"),
         ("group reset g -t t --to -1h", 0, "--execute --yes"),
-        ("group reset g -t t --to latest --execute", 0, "moved group g\n"),
+        ("group reset g -t t --to latest --execute", 0, "reset the offsets of group g\n"),
     ] {
         let done = on(&dev, line);
         assert!(done.code == code && done.err.contains(words), "{line}: {done:?}");

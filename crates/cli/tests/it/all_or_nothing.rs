@@ -56,7 +56,7 @@ fn a_line_that_fails_takes_the_others_with_it() {
     );
     assert_eq!(done.code, 1, "{done:?}");
     assert!(
-        done.err.contains("the transaction is aborted") && done.err.contains("line 2"),
+        done.err.contains("the transaction was aborted") && done.err.contains("line 2"),
         "{done:?}"
     );
     let lines = format!("a\n{}\nb\n", "x".repeat(500));
@@ -93,6 +93,6 @@ fn a_producer_that_was_shut_out_does_not_end_well() {
     run(&words(&line), "").ok();
     let done = Done::of(child.wait_with_output().unwrap());
     assert_eq!(done.code, 1, "{done:?}");
-    assert!(done.err.contains("somebody else took its id"), "{done:?}");
+    assert!(done.err.contains("another producer uses the same transactional id"), "{done:?}");
     assert_aborted(&dev);
 }

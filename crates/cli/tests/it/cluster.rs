@@ -66,7 +66,7 @@ fn a_cluster_goes_on_with_its_data_whatever_was_done_to_its_nodes() {
     let on = |arguments: &[&str]| run(&[arguments, &["-b", &servers]].concat(), "");
     on(&["topic", "create", "kept"]).ok();
     // It waits only some seconds for the controller.
-    let is_well = |done: Done| done.code == 0 && done.out == "well: 1 broker, 1 partition\n";
+    let is_well = |done: Done| done.code == 0 && done.out == "healthy: 1 broker, 1 partition\n";
     assert!((0..20).any(|_| is_well(on(&["cluster", "health"]))));
     assert!(on(&["cluster", "info"]).ok().contains(&servers));
 
@@ -75,7 +75,7 @@ fn a_cluster_goes_on_with_its_data_whatever_was_done_to_its_nodes() {
     assert!(
         cluster
             .tell(&["start", "1"])
-            .starts_with("started node 1; it logs to ")
+            .starts_with("started node 1 (log: ")
     );
     // On a busy machine a start takes longer than a tool waits.
     assert!((0..20).any(|_| on(&["topic", "list"]).out.contains("kept")));
@@ -83,8 +83,8 @@ fn a_cluster_goes_on_with_its_data_whatever_was_done_to_its_nodes() {
     let (code, said, folder) = cluster.stop();
     assert_eq!(code, Some(0), "{said}");
     for words in [
-        "node 1 was ended by signal 9; `gracchus cluster start 1` starts it again",
-        "node 1 was started again",
+        "node 1 was killed by signal 9; restart it with `gracchus cluster start 1`",
+        "node 1 was restarted",
     ] {
         assert!(said.contains(words), "{words}: {said}");
     }
@@ -105,7 +105,7 @@ fn a_cluster_outlives_the_node_that_it_began_with() {
     let second = format!("localhost:{}", port + 1);
     assert_eq!(
         cluster.tell(&["add", "--voter"]),
-        format!("node 2 serves {second}, and votes\n")
+        format!("node 2 is listening on {second} (voter)\n")
     );
     assert!(
         cluster
@@ -117,7 +117,7 @@ fn a_cluster_outlives_the_node_that_it_began_with() {
     let removed = cluster.tell(&["remove", "1"]);
     assert!(removed.contains("broker 1 is empty\n"), "{removed}");
     assert!(
-        removed.ends_with(&format!("The cluster serves {second}\n")),
+        removed.ends_with(&format!("bootstrap servers: {second}\n")),
         "{removed}"
     );
     let on = |arguments: &[&str]| run_connected(&[arguments, &["-b", &second]].concat(), "").ok();
@@ -127,7 +127,7 @@ fn a_cluster_outlives_the_node_that_it_began_with() {
     );
     // It waits only some seconds for the controller.
     let health = || run_connected(&["cluster", "health", "-b", &second], "").out;
-    assert!((0..20).any(|_| health() == "well: 1 broker, 1 partition\n"));
+    assert!((0..20).any(|_| health() == "healthy: 1 broker, 1 partition\n"));
     let (code, said, folder) = cluster.stop();
     assert!(code == Some(0) && said.contains("node 2 was added"), "{said}");
     assert_eq!(Cluster::start(folder, &[]).servers, second);
@@ -217,7 +217,7 @@ fn tools_show_and_change_who_leads(on: &dyn Fn(&[&str], &str) -> String, servers
         run(&[&[name, "--bootstrap-server", servers][..], &rest].concat(), "").ok()
     };
     let elected = on(&["partition", "elect"], "");
-    assert!(elected.starts_with("new leaders: kept-"), "{elected}");
+    assert!(elected.starts_with("elected leaders for: kept-"), "{elected}");
     assert_eq!(
         script(
             "kafka-leader-election",

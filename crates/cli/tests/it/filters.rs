@@ -21,10 +21,10 @@ fn an_empty_result_names_its_cause() {
         ("json --where total==400", 2, "unknown operator `==`", 0),
         ("json --where total=>390", 1, "never matches `>390`", 0),
         ("json --where total=400&&status=PAID", 1, "read as one value", 0),
-        ("json --where status:PAID", 1, "takes PATH, PATH=TEXT", 0),
+        ("json --where status:PAID", 1, "accepts PATH, PATH=TEXT", 0),
         ("json --where value.status=PAID", 1, "as in `status`", 0),
         ("json --where totl=1", 1, "fields include status, total", 0),
-        ("json --where error", 0, "field `error` is in none", 0),
+        ("json --where error", 0, "field `error` not found in any record", 0),
         ("json --where status=PAID --key b", 0, "0 of 2 records matched", 0),
         ("json --where total=19.90 --where status=paid -i", 0, "", 1),
         (

@@ -62,7 +62,7 @@ pub(crate) fn run_connected(arguments: &[&str], input: &str) -> Done {
     let deadline = Instant::now() + Duration::from_secs(60);
     loop {
         let done = run(arguments, input);
-        if !done.err.contains("error: no broker answers") || Instant::now() > deadline {
+        if !done.err.contains("error: no broker is reachable") || Instant::now() > deadline {
             return done;
         }
     }
@@ -130,7 +130,7 @@ impl Dev {
         {
             let line = lines.next().expect("dev says what it did").unwrap();
             let is_greeting =
-                !greeting.is_empty() || line.starts_with("made ") || line.starts_with("opened ");
+                !greeting.is_empty() || line.starts_with("created ") || line.starts_with("opened ");
             if is_greeting { &mut greeting } else { &mut log }.push(line);
         }
         let serving = greeting[1].strip_prefix("serving ").unwrap();

@@ -115,15 +115,15 @@ fn one_node_grows_to_three_and_its_partitions_move_among_them() {
             .count()
             == 2
     });
-    until(|| site.shows("cluster health", "well: 3 brokers"));
+    until(|| site.shows("cluster health", "healthy: 3 brokers"));
     // Each command may ask another broker, which may not have heard yet what the one before has told.
     until(|| site.shows("cluster health", "--all --min-replication-factor 3"));
     let raise = "partition move --all --min-replication-factor 3";
     until(|| site.shows(&format!("{raise} --dry-run"), "3 partitions would move"));
     assert!(site.run(raise).ok().starts_with("moved 3 partitions"));
-    until(|| site.run("cluster health").out == "well: 3 brokers, 3 partitions\n");
+    until(|| site.run("cluster health").out == "healthy: 3 brokers, 3 partitions\n");
     until(|| site.run(raise).out == "all are where they are to be\n");
-    let same = "all copies are the same in 3 of 3 partitions, over 3 offsets\n";
+    let same = "replicas match in 3 of 3 partitions (3 offsets compared)\n";
     until(|| site.run("partition verify t").out == same);
     directories_change_and_mistakes_are_refused(&site);
     scripts_move_and_compare(&site);
@@ -170,7 +170,7 @@ fn directories_change_and_mistakes_are_refused(site: &Site) {
     for (wrong, words) in [
         ("t --to 1,9", "no broker 9"),
         ("t --to 1,2", "--replication-factor"),
-        ("t:7 --to 1", "no partition t-7"),
+        ("t:7 --to 1", "partition t-7 does not exist"),
         ("t --log-dir 1:/nowhere", "no log directory /nowhere"),
     ] {
         let refused = site.run(&format!("partition move {wrong}"));

@@ -251,7 +251,7 @@ fn our_own_commands_tell_people_and_programs() {
     let refused = dev.run(&["perf", "latency", "t", "-n", "1", "-X", "transactional.id=x"]);
     assert_eq!(refused.code, 2, "{refused:?}");
     assert!(
-        refused.err.contains("measured without transactions"),
+        refused.err.contains("does not support transactions"),
         "{refused:?}"
     );
     let latency = json(&["perf", "latency", "t", "-n", "50", "--rate", "1000"]);
@@ -261,16 +261,16 @@ fn our_own_commands_tell_people_and_programs() {
     );
     let table = dev.run(&["perf", "latency", "t", "-n", "20"]).ok();
     let lines: Vec<&str> = table.lines().collect();
-    assert_eq!(lines[0], "20 records at 1000 a second");
-    assert!(lines[1].starts_with("MS UNTIL       MEAN"), "{table}");
-    assert!(lines[3].starts_with("arrived"), "{table}");
+    assert_eq!(lines[0], "20 records at 1000 records/s");
+    assert!(lines[1].starts_with("LATENCY (MS)   MEAN"), "{table}");
+    assert!(lines[3].starts_with("end-to-end"), "{table}");
     let sentence = dev
         .run(&["perf", "produce", "t", "-n", "20", "--rate", "1000"])
         .ok();
     assert!(sentence.starts_with("wrote 20 records in "), "{sentence}");
     let refused = dev.run(&["perf", "produce", "t", "--rate", "0"]);
     assert_eq!(refused.code, 2);
-    assert!(refused.err.contains("--rate must be above 0"), "{refused:?}");
+    assert!(refused.err.contains("--rate must be greater than 0"), "{refused:?}");
 }
 
 #[test]

@@ -145,7 +145,7 @@ fn a_malformed_file_is_refused_whole_with_its_cause() {
         ),
         ("csv", b"a,b\n1,2\n1,2,3\n", "column 3 has a value but no name"),
         ("csv", b"a,b\n1,2\n1\n", "column \"b\" is missing"),
-        ("csv", b"a,a\n1,2\n", "column \"a\" twice"),
+        ("csv", b"a,a\n1,2\n", "duplicate column \"a\""),
         ("csv", b"a,b\n1,\"2\n", "never closed"),
         ("csv", b"Report\na;b\n1;2\n", "title above the header"),
         ("json", b"[\n{\"value\":\"a\"}\n]\n", "JSON array"),
@@ -190,7 +190,7 @@ fn csv_is_written_as_it_arrives_and_can_be_resumed() {
     assert_says(
         &dev.run_with(&line, "a\n\"1\n2\"\n3\n"),
         0,
-        "wrote 1 record to t; 1 was written before",
+        "wrote 1 record to t; 1 was written by an earlier run",
     );
 }
 

@@ -29,7 +29,7 @@ fn a_line_that_is_no_record_is_named_with_the_way_on() {
     let piped = produce(&[], "k:1\nk:2\nbad\nk:4\n");
     assert_eq!(piped.code, 1, "{piped:?}");
     for words in [
-        "wrote 2 records to a; --skip-lines 2 goes on",
+        "wrote 2 records to a; resume with --skip-lines 2",
         "error: line 3: no \":\"",
     ] {
         assert!(piped.err.contains(words), "{piped:?}");
@@ -80,11 +80,11 @@ fn a_copy_keeps_every_part_of_a_record_and_goes_on_where_it_was() {
     let interrupted = copy(&all[..cut]);
     assert_eq!(interrupted.code, 1, "{interrupted:?}");
     assert!(
-        interrupted.err.contains("wrote 1 record to to; the same command"),
+        interrupted.err.contains("wrote 1 record to to; run the same command"),
         "{interrupted:?}"
     );
-    assert_eq!(copy(&all).err, "wrote 3 records to to; 1 was written before\n");
-    assert_eq!(copy(&all).err, "wrote 0 records to to; 4 were written before\n");
+    assert_eq!(copy(&all).err, "wrote 3 records to to; 1 was written by an earlier run\n");
+    assert_eq!(copy(&all).err, "wrote 0 records to to; 4 were written by an earlier run\n");
     assert_eq!(read("to"), read("from"));
 }
 
@@ -97,25 +97,25 @@ fn resume_writes_the_same_input_on_and_refuses_any_other() {
     let read = || dev.run(&["consume", "days", "-f", "-e"]).ok();
     dev.run_with(&resume, "1\n2\n3\n").ok();
     let grown = dev.run_with(&resume, "1\n2\n3\n4\n");
-    assert_eq!(grown.err, "wrote 1 record to days; 3 were written before\n");
+    assert_eq!(grown.err, "wrote 1 record to days; 3 were written by an earlier run\n");
     for other in ["5\n6\n7\n8\n9\n", "5\n", "1\n2\n"] {
         for done in [
             dev.run_with(&resume, other),
             dev.run_from(&resume, other.as_bytes()),
         ] {
             assert_eq!(done.code, 1, "{other:?}: {done:?}");
-            let words = "the input is not the one that was written before; --resume with another file";
+            let words = "differs from that of the earlier run; to produce it from the beginning, use --resume";
             assert!(done.err.contains(words), "{done:?}");
         }
     }
     let json = dev.run_with(&[&resume[..], &["-i", "json"]].concat(), "{\"value\":\"1\"}\n");
-    assert!(json.code == 1 && json.err.contains("of kind `text`"), "{json:?}");
+    assert!(json.code == 1 && json.err.contains("input format `text`"), "{json:?}");
     assert_eq!(read(), "1\n2\n3\n4\n");
     dev.run(&["topic", "delete", "days"]).ok();
     dev.run(&["topic", "create", "days"]).ok();
     let anew = dev.run_with(&resume, "1\n2\n3\n4\n5\n");
     assert!(
-        anew.code == 1 && anew.err.contains("was deleted since"),
+        anew.code == 1 && anew.err.contains("has since been deleted"),
         "{anew:?}"
     );
 }
@@ -166,7 +166,7 @@ fn a_group_is_moved_to_a_time_as_people_write_it_and_not_without_a_word_to_where
         let (code, err, offset) = reset(time, &[]);
         assert_eq!((code, offset), (0, Some(1)), "{err}");
         assert!(
-            err.starts_with("to 2024-01-01 ") && err.contains(" days ago"),
+            err.starts_with("resetting to 2024-01-01 ") && err.contains(" days ago"),
             "{err}"
         );
         reset("latest", &[]);
@@ -179,7 +179,7 @@ fn a_group_is_moved_to_a_time_as_people_write_it_and_not_without_a_word_to_where
         let (code, err, offset) = reset(to, &[]);
         assert_eq!((code, offset), (1, Some(2)), "{err}");
         assert!(
-            err.contains(words) && err.contains("--yes resets it anyway"),
+            err.contains(words) && err.contains("--yes to reset them anyway"),
             "{err}"
         );
     }
@@ -191,7 +191,7 @@ fn a_group_is_moved_to_a_time_as_people_write_it_and_not_without_a_word_to_where
     );
     let nothing = dev.run(&["consume", "a", "-e", "--offset", "-15m"]);
     assert!(
-        nothing.err.contains("no records: there is nothing from there"),
+        nothing.err.contains("no records from the start position"),
         "{nothing:?}"
     );
 }
@@ -208,7 +208,7 @@ fn a_time_is_told_in_the_zone_that_the_environment_names() {
         ("<+07>-7", "+07:00"),
     ] {
         let done = dev.run_in_zone(zone, &["consume", "a", "-e", "--offset", "2024-01-10T13:58"]);
-        let expected = format!("from 2024-01-10 13:58:00 {offset}");
+        let expected = format!("starting at 2024-01-10 13:58:00 {offset}");
         assert!(done.err.starts_with(&expected), "{zone}: {done:?}");
     }
 }
@@ -265,7 +265,7 @@ fn records_are_deleted_before_an_offset_or_all_of_them() {
     let dev = Dev::start();
     dev.run_with(&["produce", "t"], "1\n2\n3\n4\n").ok();
     let delete = |which: &[&str]| dev.run(&[&["records", "delete", "t:0"], which].concat());
-    assert_eq!(delete(&["--before", "2"]).ok(), "t-0 begins at offset 2\n");
+    assert_eq!(delete(&["--before", "2"]).ok(), "t-0: log start offset is now 2\n");
     assert_eq!(dev.run(&["consume", "t", "-f", "-e"]).ok(), "3\n4\n");
     let beyond = delete(&["--before", "5"]);
     assert_eq!(beyond.code, 1, "{beyond:?}");
@@ -273,7 +273,7 @@ fn records_are_deleted_before_an_offset_or_all_of_them() {
         beyond.out.starts_with("t-0: no records were deleted: "),
         "{beyond:?}"
     );
-    assert_eq!(delete(&["--all"]).ok(), "t-0 begins at offset 4\n");
+    assert_eq!(delete(&["--all"]).ok(), "t-0: log start offset is now 4\n");
     assert_eq!(dev.run(&["consume", "t", "-f", "-e"]).ok(), "");
 }
 
@@ -287,7 +287,7 @@ fn a_group_is_changed_only_once_its_plan_is_executed() {
     for (line, plan) in [
         (
             "group reset-offsets g --to earliest",
-            "b       0           1        0\n",
+            "b       0           1            0\n",
         ),
         (
             "group delete-offsets g -t a",
@@ -304,7 +304,7 @@ fn a_group_is_changed_only_once_its_plan_is_executed() {
         assert_eq!(describe(&dev, "g"), before, "{line}");
         run(&format!("{line} --execute")).ok();
     }
-    assert!(run("group list").ok().starts_with("there are no such groups"));
+    assert!(run("group list").ok().starts_with("no groups found"));
 }
 
 #[test]
@@ -312,7 +312,7 @@ fn a_file_is_written_with_the_headers_of_each_record_and_counted_in_the_list() {
     let dev = Dev::start();
     let path = dev.folder.path().join("records.jsonl");
     let produce = || dev.run(&["produce", "a", path.to_str().unwrap(), "-i", "json"]);
-    assert!(produce().err.contains("records.jsonl cannot be read"));
+    assert!(produce().err.contains(&format!("cannot read {}", path.display())));
     let records = r#"{"value": "one", "headers": [{"key": "h", "value": "1"}]}
 {"value": "two", "headers": [{"key": "h", "value": "2"}]}"#;
     std::fs::write(&path, records).unwrap();

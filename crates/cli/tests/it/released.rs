@@ -24,7 +24,7 @@ fn group_reset_takes_dry_run() {
     dev.run(&words("group reset g -t t --to 1 --execute")).ok();
     let plan = dev.run(&words("group reset g -t t --to earliest --dry-run")).ok();
     let plan: Vec<&str> = plan.split_whitespace().collect();
-    assert_eq!(plan, words("TOPIC PARTITION BEFORE WOULD BE t 0 1 0"));
+    assert_eq!(plan, words("TOPIC PARTITION OLD OFFSET PLANNED OFFSET t 0 1 0"));
     let both = dev.run(&words("group reset g -t t --to earliest --dry-run --execute"));
     assert_eq!(both.code, 2, "{both:?}");
     let group: Value = serde_json::from_str(&dev.run(&words("group describe g -o json")).ok()).unwrap();

@@ -183,7 +183,7 @@ fn a_cluster_goes_on_without_its_majority_which_is_told_so_when_it_comes_back() 
     let copy = nodes.path(2, "data").display().to_string();
     let told = nodes.recover(1, &["--copy", &copy, "--from", "1"]).ok();
     assert!(
-        told.contains("is the log of node 2") && told.contains("(1): late"),
+        told.contains("Node 2 has the most complete log") && told.contains("(1 in total): late"),
         "{told}"
     );
     let backup = nodes.path(1, "data").join("metadata-before-recovery.1");
@@ -227,7 +227,7 @@ fn the_lost_come_back(nodes: &mut Nodes, generation: &str) {
     );
     for id in 2..=3 {
         let joined = nodes.recover(id, &["--join", generation, "--execute"]).ok();
-        assert!(joined.contains("goes further"), "{joined}");
+        assert!(joined.contains("is ahead of the recovered log"), "{joined}");
         nodes.start(id);
     }
     let is_stray = |name: String| name.starts_with("late-0.") && name.ends_with("-stray");
@@ -239,7 +239,7 @@ fn the_lost_come_back(nodes: &mut Nodes, generation: &str) {
         strays += usize::from(names.any(is_stray));
     }
     assert!(strays > 0);
-    let is_well = |done: &Done| done.out == "well: 3 brokers, 1 partition\n";
+    let is_well = |done: &Done| done.out == "healthy: 3 brokers, 1 partition\n";
     nodes.ask_until(1, "cluster health", is_well);
 }
 
@@ -252,13 +252,13 @@ fn an_upgrade_waits_to_be_finalised_and_says_what_can_be_undone() {
     let status = nodes.ask_until(1, "upgrade status", |done| done.out.contains("1      controller"));
     for words in [
         env!("CARGO_PKG_VERSION"),
-        "in force: gracchus.format 0, metadata.version 29",
+        "finalized levels: gracchus.format 0, metadata.version 29",
         "metadata.version from 29 to 33: cannot be undone",
         "share.version from 1 to 2",
     ] {
         assert!(status.contains(words), "{words}: {status}");
     }
-    let refused = nodes.ask_until(1, "upgrade finalize", |done| done.err.contains("--for-good"));
+    let refused = nodes.ask_until(1, "upgrade finalize", |done| done.err.contains("--irreversible"));
     assert_eq!(refused, "");
     nodes.ask_until(1, "upgrade finalize --dry-run", is_done);
     nodes.ask_until(1, "upgrade status", |done| done.out == status);
@@ -273,12 +273,12 @@ fn an_upgrade_waits_to_be_finalised_and_says_what_can_be_undone() {
         status.contains("gracchus.format 1, metadata.version 33"),
         "{status}"
     );
-    assert!(status.ends_with("there is nothing to finalise\n"), "{status}");
+    assert!(status.ends_with("nothing to finalize\n"), "{status}");
     nodes.ask_until(1, "upgrade undo", is_done);
     assert!(
         nodes
             .ask_until(1, "upgrade status", is_done)
-            .contains("in force: gracchus.format 0")
+            .contains("finalized levels: gracchus.format 0")
     );
 
     nodes.ask_until(1, "topic create single --if-not-exists", is_done);

@@ -227,19 +227,19 @@ fn a_recovery_tells_by_its_words_and_its_end_what_it_came_upon() {
     assert!(
         recover()
             .ok()
-            .contains("was not left in order; there was nothing to repair")
+            .contains(": unclean shutdown; nothing to recover")
     );
     assert!(
         recover()
             .ok()
-            .contains("was left in order; there was nothing to repair")
+            .contains(": clean shutdown; nothing to recover")
     );
     std::fs::write(data.join("gracchus-journal"), "not what was there").unwrap();
     let damaged = recover();
     assert_eq!(damaged.code, 3, "{damaged:?}");
     assert!(damaged.out.contains("gracchus-journal is damaged"), "{damaged:?}");
     assert!(
-        damaged.out.contains("is as a clean stop leaves it"),
+        damaged.out.contains("is now in a clean shutdown state"),
         "{damaged:?}"
     );
     assert!(data.join("gracchus-journal.damaged").exists());
@@ -257,7 +257,7 @@ fn a_recovery_without_one_of_its_directories_does_not_end_well() {
     let missing = format!("{} could not be opened: see above", disks.second().display());
     assert!(done.code == 1 && done.err.contains(&missing), "{done:?}");
     assert!(done.out.contains("missing or not mounted?"), "{done:?}");
-    assert!(done.out.contains("data is as a clean stop leaves it"), "{done:?}");
+    assert!(done.out.contains("data is now in a clean shutdown state"), "{done:?}");
 }
 
 #[test]

@@ -126,7 +126,7 @@ fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
         &["--add-scram", "SCRAM-SHA-512=[name=eve,password=of-eve]"],
     )
     .ok();
-    let mut lines = made.lines().skip_while(|line| !line.starts_with("The password"));
+    let mut lines = made.lines().skip_while(|line| !line.starts_with("Password of"));
     let password = lines.nth(1).unwrap().trim();
     assert!(
         password.len() > 20 && !format(&second, &[]).ok().contains(password),
@@ -202,7 +202,7 @@ fn a_node_joins_a_secured_cluster_with_a_copy_of_its_secrets() {
         "{joined}"
     );
     let info = ["cluster", "health", "-b", &server, "--command-config", &admin];
-    until(|| run(&info, "").out.starts_with("well: 2 brokers"));
+    until(|| run(&info, "").out.starts_with("healthy: 2 brokers"));
 }
 
 #[test]

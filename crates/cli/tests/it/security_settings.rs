@@ -365,7 +365,7 @@ fn a_jvm_option_that_restricts_trust_needs_its_counterpart() {
 fn kafka_cfg_variables_are_synonyms() {
     let ca = Ca::new("ca");
     let id = ("KAFKA_CFG_NODE_ID", "7");
-    assert!(ca.check_plain(&[], &[id]).ok().contains("describes node 7"));
+    assert!(ca.check_plain(&[], &[id]).ok().contains("is valid: node 7"));
     ca.check_plain(&[], &[id, ("KAFKA_NODE_ID", "7")]).ok();
     assert_refused(
         &ca.check_plain(&[], &[id, ("KAFKA_NODE_ID", "8")]),

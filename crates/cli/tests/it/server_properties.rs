@@ -56,7 +56,7 @@ fn a_fix_keeps_what_the_file_meant() {
     }
     let left = with_file("log.retention.hours=30d").run("config check --fix f", &[]);
     assert!(
-        left.code == 2 && left.out.contains("left for you: f:1"),
+        left.code == 2 && left.out.contains("fix manually: f:1"),
         "{left:?}"
     );
 }
@@ -68,7 +68,7 @@ fn a_check_warns_of_what_is_not_read_as_it_was_meant() {
             "log.dirs=data # fast disk",
             "f:7: log.dirs: `#` starts no comment here",
         ),
-        ("log.dirs=data # fast disk", "data is in data # fast disk\n"),
+        ("log.dirs=data # fast disk", "log directories data # fast disk\n"),
         ("broker.rack=\"north\"", "the quotes are part of the value"),
         ("broker.rack=süd", "read as ISO 8859-1"),
         ("\u{a0}broker.rack=north", "no-break space"),

@@ -19,7 +19,7 @@ fn a_setting_is_made_explained_and_taken_back() {
         .ok();
     assert_eq!(
         altered,
-        "topic t has other settings now: retention.ms, and has 3 partitions now\n"
+        "topic t: updated retention.ms; now has 3 partitions\n"
     );
     let of_topic = ["--topic", "t"];
     let set = [
@@ -87,8 +87,8 @@ fn mistakes_are_told_at_once() {
             &["config", "set", "--topic", "t", "retention.ms=1"],
             "The topic 't' does not exist",
         ),
-        (&["config", "set", "retention.ms=1"], "say whose settings"),
-        (&["config", "explain", "no.such"], "there is no setting no.such"),
+        (&["config", "set", "retention.ms=1"], "specify a resource"),
+        (&["config", "explain", "no.such"], "unknown configuration key no.such"),
     ] {
         let done = dev.run(arguments);
         assert!(
@@ -98,7 +98,7 @@ fn mistakes_are_told_at_once() {
     }
     let warned = dev.run(&["config", "set", "--all-brokers", "my.plugin=1"]);
     assert!(
-        warned.code == 0 && warned.err.contains("no broker has such a setting"),
+        warned.code == 0 && warned.err.contains("is not a broker configuration key"),
         "{warned:?}"
     );
 }

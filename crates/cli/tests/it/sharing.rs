@@ -20,7 +20,7 @@ fn neither_a_filter_nor_releasing_uses_records_up() {
     for filter in ["--grep b", "--key k", "--header h", "--where a=1 --reject"] {
         let refused = consume(filter);
         assert!(
-            refused.code == 2 && refused.err.contains("used up unseen"),
+            refused.code == 2 && refused.err.contains("consumed without being shown"),
             "{refused:?}"
         );
     }

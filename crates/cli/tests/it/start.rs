@@ -33,20 +33,20 @@ fn a_configuration_is_checked_and_mended_as_the_server_reads_it() {
     let flagged = run(&flag, "");
     assert_eq!(flagged.code, 2, "{flagged:?}");
     assert!(
-        flagged.out.contains("left for you: --override: num.partitions"),
+        flagged.out.contains("fix manually: --override: num.partitions"),
         "{flagged:?}"
     );
     assert!(
         run(&["config", "check", path], "")
             .ok()
-            .contains("describes node 0")
+            .contains("is valid: node 0")
     );
     let mended = fs::read_to_string(&file).unwrap();
     assert!(old.lines().all(|line| mended.contains(line)), "{mended}");
     assert!(
         run(&["config", "check", "--fix", path], "")
             .ok()
-            .contains("a node starts")
+            .contains("server.properties is valid")
     );
     assert_eq!(
         fs::read_to_string(&file).unwrap(),
@@ -88,7 +88,7 @@ fn a_folder_of_dev_opens_whatever_the_flags_of_the_next_start() {
         let (code, folder) = dev.stop();
         assert_eq!(code, 0);
         dev = Dev::start_again(folder, more);
-        let words = "offsets.topic.replication.factor=3 counts as 1";
+        let words = "using 1 instead of offsets.topic.replication.factor=3";
         let is_told = dev.log.iter().any(|line| line.contains(words));
         assert_eq!(
             is_told,
@@ -150,7 +150,7 @@ fn a_seed_that_is_refused_ends_the_broker_without_a_greeting() {
             r#"{"topic": "a", "configs": {"retention.ms": "soon"}}"#,
             "retention.ms",
         ),
-        ("{\"topic\": \"a\"}\n{\"topic\": \"a\"}", "a is there already"),
+        ("{\"topic\": \"a\"}\n{\"topic\": \"a\"}", "topic a already exists"),
     ] {
         std::fs::write(seed, text).unwrap();
         let done = run(&["dev", "--ephemeral", "--port", "0", "--seed", seed], "");

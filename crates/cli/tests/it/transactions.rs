@@ -123,7 +123,7 @@ fn a_transaction_that_hangs_is_told_from_an_open_one_and_aborted() {
     assert_eq!(column("find-hanging --topic t", 1), ["Partition", "2"]);
     assert_eq!(script("abort --topic t --partition 2 --start-offset 5").code, 1);
     script("abort --topic t --partition 2 --start-offset 0").ok();
-    assert!(run("txn find-hanging").ok().starts_with("no transaction hangs"));
+    assert!(run("txn find-hanging").ok().starts_with("no hanging transactions"));
     script("forceTerminateTransaction --transactionalId orders").ok();
     assert_eq!(column("describe-producers --topic t --partition 0", 5)[1], "None");
 }
@@ -165,7 +165,7 @@ fn an_open_transaction_is_described_and_ends_the_reading_of_what_is_committed() 
     for end in ["-e", "--until 2100-01-01", "-e --offset -1"] {
         let began = run(&format!("consume t -p 0 --committed -t 20 {end}"));
         assert!(
-            began.err.contains("t-0 is read only up to offset 1"),
+            began.err.contains("reading t-0 only up to offset 1"),
             "{end}: {began:?}"
         );
         assert_eq!(began.ok(), "before\n", "{end}");

@@ -56,7 +56,7 @@ fn a_controller_is_added_by_its_id_alone_and_removed_in_the_scripts_words() {
     let file = second(&dev);
     let absent = dev.run(&["quorum", "add", "2", "--wait", "0"]);
     assert!(
-        absent.code != 0 && absent.err.contains("does not follow the metadata log"),
+        absent.code != 0 && absent.err.contains("is not fetching the metadata log"),
         "{absent:?}"
     );
     let last = dev.run(&["quorum", "remove", "1"]);
@@ -70,7 +70,7 @@ fn a_controller_is_added_by_its_id_alone_and_removed_in_the_scripts_words() {
         let added = dev.run(&["quorum", "add", "2", "--wait", "120"]).ok();
         assert_eq!(
             added,
-            "controller 2 votes; the voters are 1, 2, of which 0 may fail\n"
+            "controller 2 is a voter; voter ids: 1, 2; failures tolerated: 0\n"
         );
     }
     let added = replica(&dev, 2);
@@ -92,7 +92,7 @@ fn a_controller_is_added_by_its_id_alone_and_removed_in_the_scripts_words() {
     drop(running);
     assert_eq!(
         dev.run(&["quorum", "remove", "2", "--unregister"]).ok(),
-        "node 2 is no voter, and is not registered; the voters are 1, of which 0 may fail\n"
+        "node 2 is not a voter and is unregistered; voter ids: 1; failures tolerated: 0\n"
     );
     let unknown = dev.script(&["kafka-cluster", "unregister-controller", "--id", "2"], "");
     assert!(

@@ -11,7 +11,7 @@ fn a_topic_that_is_not_there_and_is_not_made_is_told_with_the_remedy() {
         let done = dev.run(line);
         assert_eq!(done.code, 1, "{done:?}");
         assert!(
-            done.err.contains("`gracchus topic create nope` makes it"),
+            done.err.contains("create it with `gracchus topic create nope`"),
             "{done:?}"
         );
     }
@@ -111,7 +111,8 @@ fn the_first_signal_ends_a_producer_whose_broker_does_not_answer() {
     told.clear();
     errors.read_line(&mut told).unwrap();
     let expected =
-        "wrote 1 record to t; nobody knows whether 2 more arrived; --skip-lines 1 goes on behind them\n";
+        "wrote 1 record to t; 2 more unacknowledged, which may or may not have been written; resume with \
+         --skip-lines 1\n";
     assert_eq!(told, expected);
     let done = Done::of(producer.wait_with_output().unwrap());
     assert_eq!(done.code, 143, "{done:?}");
@@ -182,12 +183,12 @@ fn a_partition_that_is_offline_keeps_nobody_from_the_others() {
     assert_eq!(read.lines().count(), healthy, "{read}");
     let all = on(&server, "consume a -f -e", "");
     assert!(
-        all.code == 1 && all.err.contains("not all was read: a-"),
+        all.code == 1 && all.err.contains("some partitions were not read: a-"),
         "{all:?}"
     );
     assert_eq!(all.out.lines().count(), healthy, "{all:?}");
     let described = on(&server, &format!("group describe {before}"), "").ok();
-    let row = format!("a       {}           1        -     -", gone[0]);
+    let row = format!("a       {}           1        -            -", gone[0]);
     assert!(described.contains(&row), "{described}");
     let line = ["produce", "a", "-p", gone[0], "-v", "x", "-b", &server.server];
     let mut producer = begin(&line);
@@ -231,9 +232,9 @@ fn who_watches_a_cluster_is_told_of_each_change_until_a_signal() {
     let mut lines = BufReader::new(watch.stdout.take().unwrap())
         .lines()
         .map(Result::unwrap);
-    assert_eq!(lines.next().unwrap(), "well: 1 broker, 0 partitions");
+    assert_eq!(lines.next().unwrap(), "healthy: 1 broker, 0 partitions");
     dev.run(&["topic", "create", "t"]).ok();
-    assert_eq!(lines.next().unwrap(), "well: 1 broker, 1 partition");
+    assert_eq!(lines.next().unwrap(), "healthy: 1 broker, 1 partition");
     terminate(&watch);
     assert_eq!(lines.next(), None);
     assert!(watch.wait().unwrap().success());

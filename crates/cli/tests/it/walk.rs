@@ -12,7 +12,7 @@ use crate::gracchus::{Dev, Server, run, terminate};
 fn what_was_written_is_there_after_a_restart() {
     let dev = Dev::start();
     assert!(
-        dev.greeting[0].starts_with("made and formatted "),
+        dev.greeting[0].starts_with("created and formatted "),
         "{:?}",
         dev.greeting
     );
@@ -60,12 +60,12 @@ fn results_are_tables_for_people_and_json_for_programs() {
     assert!(
         dev.run(&["topic", "list"])
             .ok()
-            .starts_with("there are no topics")
+            .starts_with("no topics")
     );
     dev.run(&["topic", "create", "a", "-p", "3", "-c", "retention.ms=1000"])
         .ok();
     let listed = dev.run(&["topic", "list"]).ok();
-    let expected = "TOPIC   PARTITIONS   REPLICATION   RECORDS   BYTES\na       3            1 ";
+    let expected = "TOPIC   PARTITIONS   REPLICATION FACTOR   RECORDS   BYTES\na       3            1 ";
     assert!(listed.starts_with(expected), "{listed}");
     let json = dev.run(&["topic", "describe", "a", "--output", "json"]).ok();
     let json: Value = serde_json::from_str(&json).unwrap();
@@ -87,7 +87,7 @@ fn results_are_tables_for_people_and_json_for_programs() {
     assert_eq!(dev.run(&["consume", "a", "--offset", "-1", "-e"]).ok(), "v\n");
     assert_eq!(
         dev.run(&["topic", "alter", "a", "-p", "4"]).ok(),
-        "topic a has 4 partitions now\n"
+        "topic a: now has 4 partitions\n"
     );
     assert_eq!(dev.run(&["topic", "delete", "a"]).ok(), "deleted a\n");
 }
@@ -102,16 +102,16 @@ fn what_cannot_be_done_is_one_line_a_hint_and_an_exit_code() {
         (&["consume", "nope"], 1, "gracchus topic list"),
         (&["group", "describe", "nope"], 1, "GROUP_ID_NOT_FOUND"),
         (&["group", "delete", "nope"], 1, "GROUP_ID_NOT_FOUND"),
-        (&["consume", "a", "-p", "9"], 1, "has no partition 9"),
-        (&["produce", "a", "-p", "9", "-v", "v"], 1, "has no partition 9"),
-        (&["consume", "a", "--offset", "7"], 1, "there is no offset 7 yet"),
+        (&["consume", "a", "-p", "9"], 1, "partition a-9 does not exist"),
+        (&["produce", "a", "-p", "9", "-v", "v"], 1, "partition a-9 does not exist"),
+        (&["consume", "a", "--offset", "7"], 1, "offset 7 is out of range"),
         (&["consume", "a", "--offset", "soon"], 2, "expected earliest"),
         (
             &["group", "reset", "g", "-t", "a", "--to", "soon"],
             2,
             "expected earliest",
         ),
-        (&["consume", "a", "--format", "%q"], 2, "stands for nothing"),
+        (&["consume", "a", "--format", "%q"], 2, "unknown placeholder"),
         (&["topic", "frobnicate"], 2, "unrecognized subcommand"),
         (
             &["produce", "a", "-v", "v", "--acks", "7"],
@@ -128,7 +128,7 @@ fn what_cannot_be_done_is_one_line_a_hint_and_an_exit_code() {
     assert!(
         dev.run(&["topic", "create", "a", "--if-not-exists"])
             .ok()
-            .contains("exists already")
+            .contains("already exists")
     );
 }
 
@@ -137,7 +137,7 @@ fn a_broker_that_is_not_there_is_told_soon() {
     let done = run(&["topic", "list", "-b", "127.0.0.1:1"], "");
     assert_eq!(done.code, 1);
     assert!(
-        done.err.contains("127.0.0.1:1") && done.err.contains("`gracchus dev` starts a broker"),
+        done.err.contains("127.0.0.1:1") && done.err.contains("start a broker with `gracchus dev`"),
         "{done:?}"
     );
 }
@@ -161,7 +161,7 @@ fn what_a_client_asks_for_in_vain_is_in_the_log() {
     let (_, folder) = Dev::start().stop();
     let mut node = Server::start(&folder, &["metrics.num.samples=3"]);
     for words in [
-        "set, but without effect in this version: metrics.num.samples",
+        "no effect in this version: metrics.num.samples",
         "offsets.topic.replication.factor is 3, and this is one node",
     ] {
         assert!(node.log.iter().any(|line| line.contains(words)), "{:?}", node.log);
@@ -212,7 +212,7 @@ fn a_file_that_is_not_there_cannot_be_dumped() {
     let done = run(&["log", "dump", "/no/such/file"], "");
     assert_eq!(done.code, 1, "{done:?}");
     assert!(
-        done.err.contains("/no/such/file cannot be dumped: No such file"),
+        done.err.contains("cannot dump /no/such/file: No such file"),
         "{done:?}"
     );
 }

@@ -13,15 +13,15 @@ use crate::{exit, output};
 
 #[derive(Debug, Args)]
 pub(crate) struct CheckArgs {
-    /// Who: a user's name, or TYPE:NAME
+    /// Principal: a user name, or TYPE:NAME
     #[arg(value_parser = principal)]
     principal: String,
-    /// What, such as read, write or describe-configs
+    /// Operation, such as read, write or describe-configs
     #[arg(long, value_parser = operation)]
     operation: Operation,
     #[command(flatten)]
     resources: Resources,
-    /// From where [default: from an address that no rule names]
+    /// Client IP address [default: an address that no ACL names]
     #[arg(long, value_name = "ADDRESS")]
     host: Option<IpAddr>,
     #[command(flatten)]
@@ -31,10 +31,10 @@ pub(crate) struct CheckArgs {
 pub(super) async fn run(args: CheckArgs) -> anyhow::Result<()> {
     let named = args.resources.named();
     let &[resource] = named.as_slice() else {
-        return Err(Usage("name one resource, such as --topic, --group or --cluster".to_owned()).into());
+        return Err(Usage("specify exactly one resource, such as --topic, --group or --cluster".to_owned()).into());
     };
     if args.operation == Operation::All {
-        return Err(Usage("nobody asks for `all`; name one operation".to_owned()).into());
+        return Err(Usage("cannot check `all`; specify a single operation".to_owned()).into());
     }
     check_operation(resource.kind, args.operation)?;
     let client = args.cluster.connect.client().await?;
@@ -43,12 +43,13 @@ pub(super) async fn run(args: CheckArgs) -> anyhow::Result<()> {
     let is_allowed = rule.is_some_and(|rule| rule.permission == Permission::Allow);
     let sentence = match rule {
         Some(rule) if is_allowed => format!("allowed by {rule}"),
-        Some(rule) => format!("denied, unless in super.users, by {rule}"),
+        Some(rule) => format!("denied by {rule} (unless the principal is in super.users)"),
         None if rules.is_empty() => {
-            "denied, unless in super.users or allow.everyone.if.no.acl.found is set: the resource has no rule"
+            "denied: the resource has no ACLs (unless the principal is in super.users or \
+             allow.everyone.if.no.acl.found is true)"
                 .to_owned()
         }
-        None => "denied, unless in super.users: no rule allows it".to_owned(),
+        None => "denied: no ACL allows the operation (unless the principal is in super.users)".to_owned(),
     };
     let json = json!({ "allowed": is_allowed, "rule": rule.map(views::Acl::from) });
     output::done(args.cluster.output, &output::harmless(&sentence), &json)?;

@@ -20,35 +20,35 @@ use crate::output;
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum AclCommand {
-    /// Show all rules, or those that hold for some resources, prefixes and `*` included
+    /// List all ACLs, or those that apply to the given resources, including prefixed and wildcard ACLs
     List(ListArgs),
-    /// Allow or deny somebody something
+    /// Add ACLs for a principal
     Add(AddArgs),
-    /// Take rules back; what is not named stands for any
+    /// Remove ACLs; an omitted filter matches any value
     Remove(RemoveArgs),
-    /// Say which rule of a resource allows or denies somebody something; ends with 1 unless it is allowed
+    /// Show which ACL allows or denies an operation; exits with 1 unless it is allowed
     Check(check::CheckArgs),
 }
 
 /// Resources by their names; each flag may be given several times.
 #[derive(Debug, Args)]
 struct Resources {
-    /// A topic, or `*` for all
+    /// Topic name, or `*` for all topics
     #[arg(short, long, value_name = "NAME")]
     topic: Vec<String>,
-    /// A group of any kind, or `*` for all
+    /// Group id (any group type), or `*` for all groups
     #[arg(short, long, value_name = "ID")]
     group: Vec<String>,
-    /// A transactional id, or `*` for all
+    /// Transactional id, or `*` for all
     #[arg(long, value_name = "ID")]
     transactional_id: Vec<String>,
-    /// The cluster itself
+    /// The cluster resource
     #[arg(long = "cluster")]
     the_cluster: bool,
-    /// A delegation token
+    /// Delegation token id
     #[arg(long, value_name = "ID")]
     token: Vec<String>,
-    /// A user, as one whose tokens are made or seen
+    /// User resource: the user whose delegation tokens are created or described
     #[arg(long, value_name = "NAME", value_parser = principal)]
     tokens_of: Vec<String>,
 }
@@ -56,35 +56,35 @@ struct Resources {
 /// What rules say, in the words of `add` and `remove`.
 #[derive(Debug, Args)]
 struct Wording {
-    /// Who: a user's name, TYPE:NAME, or `*` for everybody
+    /// Principal: a user name, TYPE:NAME, or `*` for all users
     #[arg(required = true, value_name = "PRINCIPAL", value_parser = principal)]
     principals: Vec<String>,
     #[command(flatten)]
     resources: Resources,
-    /// The names are beginnings of names
+    /// Treat resource names as prefixes
     #[arg(long, conflicts_with = "the_cluster")]
     prefix: bool,
-    /// What, separated by commas: read, write, create, delete, alter, describe, describe-configs, alter-configs,
-    /// cluster-action, idempotent-write, create-tokens, describe-tokens, two-phase-commit, all
+    /// Comma-separated operations: read, write, create, delete, alter, describe, describe-configs,
+    /// alter-configs, cluster-action, idempotent-write, create-tokens, describe-tokens, two-phase-commit, all
     #[arg(long, value_delimiter = ',', value_parser = operation, conflicts_with_all = ["producer", "consumer"])]
     operation: Vec<Operation>,
-    /// What a producer needs: write, describe and create on topics; write and describe on transactional ids
+    /// Producer operations: write, describe and create on topics; write and describe on transactional ids
     #[arg(long, requires = "topic")]
     producer: bool,
-    /// What a consumer needs: read and describe on topics; read on groups
+    /// Consumer operations: read and describe on topics; read on groups
     #[arg(long, requires = "topic")]
     consumer: bool,
-    /// Rules that deny, instead of rules that allow; they win over all others
+    /// Deny instead of allow; deny ACLs take precedence
     #[arg(long, conflicts_with_all = ["producer", "consumer"])]
     deny: bool,
-    /// From this address or network alone, such as 10.0.0.7 or 10.0.0.0/8; may be given several times
+    /// Client IP address or CIDR range, such as 10.0.0.7 or 10.0.0.0/8; repeatable
     #[arg(long, value_name = "ADDRESS")]
     host: Vec<String>,
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ListArgs {
-    /// Only the rules that name this one
+    /// Only ACLs for this principal
     #[arg(value_parser = principal)]
     principal: Option<String>,
     #[command(flatten)]
@@ -106,7 +106,7 @@ pub(crate) struct AddArgs {
 pub(crate) struct RemoveArgs {
     #[command(flatten)]
     wording: Wording,
-    /// Remove them, instead of only showing what would go
+    /// Remove the ACLs [default: dry run]
     #[arg(long)]
     execute: bool,
     #[command(flatten)]
@@ -163,7 +163,7 @@ fn check_operation(kind: ResourceType, operation: Operation) -> Result<(), Usage
         return Ok(());
     }
     Err(Usage(format!(
-        "{} is nothing that is done to a {}; expected one of {}",
+        "operation {} does not apply to a {}; expected one of {}",
         word(operation.name()),
         word(kind.name()),
         words(kind.operations())
@@ -225,7 +225,7 @@ impl Wording {
     fn rules(&self) -> Result<Vec<Rule>, Usage> {
         if let Some(host) = self.host.iter().find(|host| Host::of(host) == Host::Nowhere) {
             return Err(Usage(format!(
-                "`{host}` is no address and no network; names are not looked up"
+                "invalid host `{host}`: expected an IP address or CIDR range; host names are not resolved"
             )));
         }
         if self.prefix
@@ -236,7 +236,8 @@ impl Wording {
                 .any(|it| it.name.ends_with(WILDCARD))
         {
             return Err(Usage(
-                "with --prefix a star is a letter like any other: leave it out, or name all by `*` without --prefix".to_owned(),
+                "`*` is not a wildcard with --prefix; remove it, or use `*` without --prefix to match all \
+                 names".to_owned(),
             ));
         }
         let mut hosts: Vec<&str> = self.host.iter().map(String::as_str).collect();
@@ -249,7 +250,7 @@ impl Wording {
             if operations.is_empty() {
                 let kind = word(resource.kind.name());
                 return Err(Usage(format!(
-                    "this role needs nothing of a {kind}; --operation names a right on it"
+                    "the role has no operations on a {kind}; specify them with --operation"
                 )));
             }
             for operation in operations {
@@ -269,7 +270,7 @@ impl Wording {
         }
         if rules.is_empty() {
             return Err(Usage(
-                "name a resource, such as --topic, --group or --cluster".to_owned(),
+                "specify a resource, such as --topic, --group or --cluster".to_owned(),
             ));
         }
         rules.sort();
@@ -282,7 +283,8 @@ impl Wording {
         let typed = self.principals.iter().filter(|it| !it.starts_with("User:"));
         let mut doubts: Vec<String> = typed
             .map(|it| {
-                format!("whoever logs in to Gracchus is a User; a name with a colon is written User:{it}")
+                format!("Gracchus principals have the type User; for a user name that contains a colon, write \
+                     User:{it}")
             })
             .collect();
         let starred = self
@@ -291,7 +293,7 @@ impl Wording {
             .iter()
             .filter(|it| it.len() > 1 && it.contains(WILDCARD));
         doubts.extend(
-            starred.map(|it| format!("no topic is called {it}; --prefix takes the beginning of names")),
+            starred.map(|it| format!("`{it}` cannot match any topic; use --prefix to match a name prefix")),
         );
         doubts
     }
@@ -356,7 +358,8 @@ async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
     rules.retain(|rule| args.wording.means(rule));
     if rules.is_empty() {
         anyhow::bail!(
-            "no rule is like that; `gracchus acl list` shows those there are, --prefix and --deny name others"
+            "no matching ACLs; list them with `gracchus acl list` (prefixed ACLs need --prefix, deny ACLs \
+             need --deny)"
         );
     }
     if !args.execute {
@@ -367,7 +370,7 @@ async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
     let filters: Vec<Filter> = rules.iter().map(Filter::from).collect();
     let removed = client.delete_acls(&filters).await?;
     show(args.cluster.output, &removed)?;
-    eprintln!("removed {}", counted(removed.len(), "rule"));
+    eprintln!("removed {}", counted(removed.len(), "ACL"));
     Ok(())
 }
 
@@ -423,17 +426,17 @@ mod tests {
     #[test]
     fn a_rule_that_would_never_count_is_refused() {
         for (line, words) in [
-            ("a --operation write --group g", "nothing that is done to a group"),
-            ("a --producer --topic t --group g", "needs nothing of a group"),
+            ("a --operation write --group g", "does not apply to a group"),
+            ("a --producer --topic t --group g", "no operations on a group"),
             (
                 "a --operation read --topic t --host example.org",
-                "names are not looked up",
+                "host names are not resolved",
             ),
             (
                 "a --deny --operation all --topic * --prefix",
-                "a star is a letter",
+                "not a wildcard with --prefix",
             ),
-            ("a --operation read", "name a resource"),
+            ("a --operation read", "specify a resource"),
         ] {
             let refusal = wording(line).rules().unwrap_err().to_string();
             assert!(refusal.contains(words), "{line}: {refusal}");

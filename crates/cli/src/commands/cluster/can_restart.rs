@@ -20,14 +20,14 @@ const NAMED: usize = 10;
 
 #[derive(Debug, Args)]
 pub(crate) struct CanRestartArgs {
-    /// The node's id
+    /// Node id
     #[arg(value_parser = clap::value_parser!(i32).range(0..))]
     node: i32,
-    /// Ask again until the answer is yes, for so long at most: 90s, 30m
+    /// Retry until the node can be restarted, for at most this long, such as 90s or 30m
     #[arg(short, long, value_name = "PERIOD", value_parser = period_ms, num_args = 0..=1, default_missing_value = "1h")]
     wait: Option<i64>,
-    /// Say yes in spite of what no waiting changes: partitions with one replica, or with none to spare, and a quorum of one
-    /// or two
+    /// Ignore obstacles that waiting cannot clear: partitions with one replica or no spare replica, and a
+    /// quorum of one or two voters
     #[arg(long)]
     allow_unavoidable: bool,
     #[command(flatten)]
@@ -61,8 +61,8 @@ impl CanRestartArgs {
                 Err(error) if !is_over && is_passing(&error) => format!("{error}\n"),
                 answer => {
                     let obstacles = answer?.context(
-                        "the active controller runs a version that cannot say: `gracchus cluster health` tells whether all \
-                         copies are in sync",
+                        "the active controller's version does not support this check; use `gracchus cluster \
+                         health` to look for under-replicated partitions",
                     )?;
                     if is_over || obstacles.iter().all(|it| it.is_unavoidable) {
                         return Ok(obstacles);
@@ -87,7 +87,7 @@ impl CanRestartArgs {
             let named = output::some_of(&obstacle.names, obstacle.count, NAMED);
             let note = match (obstacle.is_unavoidable, self.allow_unavoidable) {
                 (true, true) => " (allowed)",
-                (true, false) => " (no waiting helps; --allow-unavoidable allows it)",
+                (true, false) => " (waiting will not help; override with --allow-unavoidable)",
                 (false, _) => "",
             };
             report += &format!("  {}: {named}{note}\n", obstacle.meaning);

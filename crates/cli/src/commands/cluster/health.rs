@@ -22,7 +22,7 @@ const NAMED: usize = 10;
 
 #[derive(Debug, Args)]
 pub(crate) struct HealthArgs {
-    /// Go on, and say it whenever something changes, until Ctrl-C
+    /// Keep running and report every change, until Ctrl-C
     #[arg(short, long)]
     watch: bool,
     #[command(flatten)]
@@ -69,31 +69,32 @@ fn exit_code(last: Option<&Result<Health, ClientError>>, signal: Option<u8>) -> 
 fn partition_lists(health: &Health) -> [(&'static str, &[String]); 4] {
     [
         (
-            "without a leader, neither written nor read",
+            "offline (no leader), unavailable for reads and writes",
             &health.without_leader,
         ),
         (
-            "under min.insync.replicas, acks=all is refused",
+            "under min.insync.replicas, acks=all is rejected",
             &health.under_min_isr,
         ),
         ("under-replicated", &health.under_replicated),
         (
-            "with replicas on offline brokers or disks",
+            "with offline replicas",
             &health.offline_replicas,
         ),
     ]
 }
 
 fn report(health: &Health) -> String {
-    let verdict = if health.is_well() { "well: " } else { "" };
+    let verdict = if health.is_well() { "healthy: " } else { "" };
     let mut report = format!(
         "{verdict}{}, {}\n",
         counted(health.brokers, "broker"),
         counted(health.partitions, "partition")
     );
     if health.without_controller {
-        report += "  no controller answers: nothing can be changed, and brokers that are not there may not be named\n";
-        report += "  start the controllers that are down; if most are gone for good, see `gracchus quorum recover --help`\n";
+        report += "  no active controller: metadata cannot be changed, and offline brokers may not be reported\n";
+        report += "  start the offline controllers; if a majority is permanently lost, see `gracchus quorum \
+             recover --help`\n";
     }
     for (ids, state) in [
         (&health.fenced_brokers, "offline"),
@@ -128,14 +129,14 @@ fn report(health: &Health) -> String {
     }
     if health.moving > 0 {
         report += &format!(
-            "  moving: {}; `gracchus partition moves` shows how far\n",
+            "  reassigning {}; see `gracchus partition moves` for progress\n",
             counted(health.moving, "partition")
         );
     }
     if !health.single_copy_topics.is_empty() {
         report += &format!(
-            "  warning: topics with replication factor 1: {}\n  `gracchus partition move --all \
-             --min-replication-factor {}` adds replicas\n",
+            "  warning: topics with replication factor 1: {}\n  add replicas with `gracchus partition move \
+             --all --min-replication-factor {}`\n",
             some_of(&health.single_copy_topics),
             health.brokers.min(3)
         );
@@ -217,7 +218,7 @@ mod tests {
         let report = report(&health);
         assert!(report.contains("1 of 3 brokers offline (id 3)\n"), "{report}");
         assert!(
-            report.contains("2 partitions under min.insync.replicas, acks=all is refused: t-2, t-3\n"),
+            report.contains("2 partitions under min.insync.replicas, acks=all is rejected: t-2, t-3\n"),
             "{report}"
         );
     }
@@ -239,8 +240,8 @@ mod tests {
             &moving,
         ));
         for words in [
-            "well: ",
-            "moving: 1 partition;",
+            "healthy: ",
+            "reassigning 1 partition;",
             "replication factor 1: t\n",
             "--all --min-replication-factor 3",
         ] {
@@ -302,14 +303,14 @@ mod tests {
             without_controller: true,
             ..judged(&[], &[&[1, 2, 3]], 1)
         };
-        assert!(!health.is_well() && report(&health).contains("no controller answers"));
+        assert!(!health.is_well() && report(&health).contains("no active controller"));
     }
 
     #[test]
     fn a_cluster_with_all_its_copies_is_well_whatever_minimum_it_asks_for() {
         let health = judged(&[], &[&[1, 2, 3]], 5);
         assert!(health.is_well());
-        assert_eq!(report(&health), "well: 3 brokers, 1 partition\n");
+        assert_eq!(report(&health), "healthy: 3 brokers, 1 partition\n");
         assert!(!judged(&[2], &[&[1, 2, 3]], 1).is_well());
     }
 

@@ -11,7 +11,7 @@ use crate::signals::StopSignals;
 
 #[derive(Debug, Args)]
 pub(crate) struct InfoArgs {
-    /// Go on, and show it whenever something changes, until Ctrl-C
+    /// Keep running and print every change, until Ctrl-C
     #[arg(short, long)]
     watch: bool,
     #[command(flatten)]
@@ -57,7 +57,7 @@ async fn report(client: &Client, format: Format) -> anyhow::Result<String> {
             broker.id.to_string(),
             broker.address.clone(),
             output::dash(broker.rack.as_ref()),
-            if broker.fenced { "fenced" } else { "serving" }.to_owned(),
+            if broker.fenced { "fenced" } else { "active" }.to_owned(),
             broker.leads.to_string(),
             broker.copies.to_string(),
         ]
@@ -70,7 +70,7 @@ async fn report(client: &Client, format: Format) -> anyhow::Result<String> {
         " ",
     );
     let table = output::table(
-        &["BROKER", "ADDRESS", "RACK", "STATE", "LEADS", "COPIES"],
+        &["BROKER", "ADDRESS", "RACK", "STATE", "LEADERS", "REPLICAS"],
         rows.collect(),
     );
     Ok(format!("cluster {}\nfeatures {levels}\n{table}", cluster.cluster))

@@ -25,10 +25,10 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Args)]
 pub(crate) struct AddArgs {
-    /// Make it a controller too, which votes; three voters outlive one, five two
+    /// Also make the node a controller and voter; three voters tolerate one failure, five tolerate two
     #[arg(long)]
     voter: bool,
-    /// How many log directories it has [default: as many as the first node]
+    /// Number of log directories [default: same as the first node]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=i64::from(DISKS_MAX)))]
     disks: Option<u16>,
     #[command(flatten)]
@@ -37,7 +37,7 @@ pub(crate) struct AddArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct RemoveArgs {
-    /// The node's id
+    /// Node id
     id: i32,
     #[command(flatten)]
     folder: FolderArg,
@@ -68,14 +68,14 @@ pub(super) fn add(args: &AddArgs) -> anyhow::Result<()> {
         while !has_come(&client, new.id, args).await {
             anyhow::ensure!(
                 new.running().is_some() && began.elapsed() < PATIENCE,
-                "node {} was made, but has not joined; {} says why",
+                "node {} was created but has not joined the cluster; see {}",
                 new.id,
                 new.log().display()
             );
             tokio::time::sleep(PAUSE).await;
         }
-        let votes = if args.voter { ", and votes" } else { "" };
-        output::line(&format!("node {} serves {address}{votes}", new.id))
+        let votes = if args.voter { " (voter)" } else { "" };
+        output::line(&format!("node {} is listening on {address}{votes}", new.id))
     })
 }
 
@@ -108,7 +108,8 @@ pub(super) fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
     let configs = folder::configs(&others)?;
     if !configs.iter().any(|config| config.roles.is_controller()) {
         let text =
-            format!("node {id} is the last controller; `gracchus cluster add --voter` adds another first");
+            format!("cannot remove node {id}: it is the last controller; add another with `gracchus cluster add \
+                 --voter` first");
         return Err(Usage(text).into());
     }
     if configs
@@ -127,7 +128,7 @@ pub(super) fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
             broker("drain", id, &servers).await?;
         }
         if client.remove_voter(id).await? {
-            output::line(&format!("node {id} votes no more"))?;
+            output::line(&format!("removed node {id} from the voters"))?;
         }
         node::stop(&leaving)?;
         if is_registered {
@@ -137,9 +138,9 @@ pub(super) fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
             Err(error) if error.code() == Some(ErrorCode::ControllerIdNotRegistered) => {}
             outcome => outcome?,
         }
-        let kept = folder::put_aside(leaving.first().context("no such node")?)?;
+        let kept = folder::put_aside(leaving.first().context("node not found")?)?;
         output::line(&format!(
-            "removed node {id}; {} may be deleted. The cluster serves {servers}",
+            "removed node {id}; {} can be deleted; bootstrap servers: {servers}",
             kept.display()
         ))
     })
@@ -162,7 +163,7 @@ async fn broker(what: &str, id: i32, servers: &str) -> anyhow::Result<()> {
 async fn connect(nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<Client> {
     anyhow::ensure!(
         nodes.iter().any(|node| node.running().is_some()),
-        "the cluster does not run; `gracchus cluster up` starts it"
+        "the cluster is not running; start it with `gracchus cluster up`"
     );
     let servers: Vec<String> = configs.iter().filter_map(server).collect();
     let connect = Connect {
@@ -174,7 +175,7 @@ async fn connect(nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<Clien
 }
 
 fn fixed_voters() -> Usage {
-    let text = "the voters of this cluster are fixed by controller.quorum.voters in its files; docs/operations/quorum.md \
-                says how that is changed";
+    let text = "this cluster has a static quorum (controller.quorum.voters); see docs/operations/quorum.md \
+         to change its voters";
     Usage(text.to_owned())
 }

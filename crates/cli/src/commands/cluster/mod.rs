@@ -20,39 +20,42 @@ const FOLDER: &str = "./gracchus-cluster";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClusterCommand {
-    /// Show the brokers of a cluster
+    /// Show a cluster's brokers
     Info(info::InfoArgs),
-    /// Even out replicas, leaders and bytes over brokers, racks and disks now; show the plan, or stop the balancer
+    /// Balance replicas, leaders and disk usage across brokers, racks and disks; show the plan, or stop the
+    /// balancer
     ///
-    /// The cluster does the work, and goes on after Ctrl-C. It also does so by itself, once it has been uneven for a while.
+    /// The balancer runs in the cluster and continues after Ctrl-C. It also starts automatically when the
+    /// cluster has been unbalanced for some time.
     Balance(balance::BalanceArgs),
-    /// Say what is wrong with a cluster: brokers and copies that are missing
+    /// Report offline brokers and offline or under-replicated partitions
     ///
-    /// Ends with 0 when all is well, with 3 when something is to be seen to.
+    /// Exits with 0 if the cluster is healthy and 3 if it needs attention.
     Health(health::HealthArgs),
-    /// Say whether a node can be restarted now, or name what is in the way
+    /// Check whether a node can be restarted safely, and list any obstacles
     ///
-    /// Ends with 0 for yes, with 3 for no, with 1 when the controller cannot be asked.
+    /// Exits with 0 if it can, 3 if it cannot, and 1 if the controller cannot be queried.
     CanRestart(can_restart::CanRestartArgs),
-    /// Run a cluster of several nodes on this machine, until Ctrl-C
+    /// Run a local multi-node cluster until Ctrl-C
     ///
-    /// The first call makes it, later ones go on with the same data. Another terminal can stop, kill and start its nodes.
+    /// The first run creates the cluster; later runs reuse its data. Stop, kill and start its nodes from
+    /// another terminal.
     Up(up::UpArgs),
-    /// Start nodes of a cluster on this machine that were stopped or killed
+    /// Start stopped or killed nodes of the local cluster
     Start(NodesArgs),
-    /// Stop nodes in order: they hand over what they lead, and leave all they have on disk
+    /// Stop nodes of the local cluster with a controlled shutdown, which moves leadership and flushes logs
     Stop(NodesArgs),
-    /// Kill nodes, as a crash would end them
+    /// Kill nodes of the local cluster to simulate a crash
     Kill(KillArgs),
-    /// Give the cluster on this machine one more node, and wait until it serves
+    /// Add a node to the local cluster and wait until it is active
     Add(members::AddArgs),
-    /// Take a node out of the cluster on this machine: it is drained, leaves the quorum, stops, and is forgotten
+    /// Remove a node from the local cluster: drain it, remove it from the quorum, stop it and unregister it
     Remove(members::RemoveArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct NodesArgs {
-    /// The nodes' ids [default: all]
+    /// Node ids [default: all]
     ids: Vec<i32>,
     #[command(flatten)]
     folder: FolderArg,
@@ -60,7 +63,7 @@ pub(crate) struct NodesArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct KillArgs {
-    /// The nodes' ids
+    /// Node ids
     #[arg(required = true)]
     ids: Vec<i32>,
     #[command(flatten)]
@@ -69,8 +72,8 @@ pub(crate) struct KillArgs {
 
 #[derive(Debug, Args)]
 struct FolderArg {
-    /// The folder of the cluster
-    #[arg(short, long, value_name = "FOLDER", default_value = FOLDER)]
+    /// Cluster directory
+    #[arg(short, long, value_name = "DIR", default_value = FOLDER)]
     data_dir: PathBuf,
 }
 

@@ -51,7 +51,7 @@ impl Node {
     /// of each node, and do not count.
     pub(super) fn spawn(&self) -> anyhow::Result<Child> {
         let log = File::options().create(true).append(true).open(self.log());
-        let log = log.with_context(|| format!("{} cannot be written", self.log().display()))?;
+        let log = log.with_context(|| format!("cannot write {}", self.log().display()))?;
         let mut command = Command::new(std::env::current_exe()?);
         for (name, _) in std::env::vars_os() {
             if name.to_string_lossy().starts_with("KAFKA_") {
@@ -126,13 +126,13 @@ fn once_free(config: &NodeConfig, looks: usize, mut pause: impl FnMut()) -> Resu
 pub(super) fn start(nodes: &[Node]) -> anyhow::Result<()> {
     for node in nodes {
         if node.running().is_some() {
-            output::line(&format!("node {} runs already", node.id))?;
+            output::line(&format!("node {} is already running", node.id))?;
             continue;
         }
         node.check_ports(&folder::config(node)?)?;
         node.spawn()?;
         output::line(&format!(
-            "started node {}; it logs to {}, and serves in some seconds",
+            "started node {} (log: {}); it will be ready in a few seconds",
             node.id,
             node.log().display()
         ))?;

@@ -38,16 +38,17 @@ const LAST_WORDS: usize = 5;
 
 #[derive(Debug, Args)]
 pub(crate) struct UpArgs {
-    /// How many nodes, each broker and controller [default: those that are there, else 3]
+    /// Number of nodes, each a combined broker and controller [default: the existing nodes, or 3]
     #[arg(value_name = "NODES", value_parser = clap::value_parser!(u16).range(1..=i64::from(NODES_MAX)))]
     count: Option<u16>,
-    /// The folder for all nodes, made when it is not there
-    #[arg(short, long, value_name = "FOLDER", default_value = FOLDER)]
+    /// Directory for all nodes; created if it does not exist
+    #[arg(short, long, value_name = "DIR", default_value = FOLDER)]
     data_dir: PathBuf,
-    /// The port of the first broker; the others follow, controllers are 100 above and consoles 200 [default: 9092]
+    /// Port of the first broker; other brokers use the next ports, controllers add 100 and consoles 200
+    /// [default: 9092]
     #[arg(short, long)]
     port: Option<u16>,
-    /// How many log directories each node of a new cluster has [default: 1]
+    /// Number of log directories per node of a new cluster [default: 1]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=i64::from(DISKS_MAX)))]
     disks: Option<u16>,
 }
@@ -77,8 +78,8 @@ impl UpArgs {
         let dir = self.data_dir.display();
         if self.count.is_some_and(|count| usize::from(count) != known.len()) {
             let text = format!(
-                "{dir} has a cluster of {}; leave the number out to go on with it (`gracchus cluster add` makes it \
-                 larger), or name another folder with -d",
+                "{dir} already has a cluster of {}; omit the node count to reuse it (`gracchus cluster add` \
+                 adds nodes), or specify another directory with -d",
                 counted(known.len(), "node")
             );
             return Err(Usage(text).into());
@@ -87,7 +88,8 @@ impl UpArgs {
         let had = config.as_ref().map(|config| config.log_dirs.len());
         if let Some(disks) = self.disks.filter(|disks| had != Some(usize::from(*disks))) {
             let text = format!(
-                "--disks {disks}: {dir} has a cluster with its own log.dirs, in each server.properties"
+                "cannot apply --disks {disks}: {dir} already has a cluster with different log.dirs, set in \
+                 each server.properties"
             );
             return Err(Usage(text).into());
         }
@@ -95,7 +97,8 @@ impl UpArgs {
             let own = config.and_then(|config| Some(config.advertised.first()?.port));
             if own != Some(port) {
                 let text = format!(
-                    "--port {port}: {dir} has a cluster with its own ports, in each server.properties"
+                    "cannot apply --port {port}: {dir} already has a cluster with different ports, set in \
+                     each server.properties"
                 );
                 return Err(Usage(text).into());
             }
@@ -127,8 +130,8 @@ async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Re
                 is_ready = true;
                 output::line(&servers.join(","))?;
                 match nodes.len() {
-                    1 => eprintln!("1 node serves; Ctrl-C stops it"),
-                    count => eprintln!("{count} nodes serve; Ctrl-C stops them"),
+                    1 => eprintln!("1 node is running; Ctrl-C stops it"),
+                    count => eprintln!("{count} nodes are running; Ctrl-C stops them"),
                 }
                 let consoles = configs.iter().filter_map(|config| config.web.console.as_ref());
                 let consoles = output::joined(consoles, ", ");
@@ -185,7 +188,7 @@ fn lock(folder: &Path) -> anyhow::Result<File> {
         Ok(()) => Ok(lock),
         Err(TryLockError::WouldBlock) => {
             let text = format!(
-                "{} is run by another `gracchus cluster up`; Ctrl-C there ends it",
+                "{} is in use by another `gracchus cluster up`; stop that one with Ctrl-C",
                 folder.display()
             );
             Err(Usage(text).into())
@@ -263,7 +266,7 @@ impl Ended {
         let lines: Vec<&str> = log.lines().rev().take(LAST_WORDS).collect();
         let lines: String = lines.iter().rev().map(|line| format!("\n  {line}")).collect();
         format!(
-            "node {} {}, and the cluster did not start:{lines}",
+            "the cluster failed to start: node {} {}:{lines}",
             self.node.id, self.how
         )
     }
@@ -304,7 +307,7 @@ impl Watched {
             let how = how_it_ended(status);
             match self.is_stopping {
                 true => eprintln!("node {id} {how}"),
-                false => eprintln!("node {id} {how}; `gracchus cluster start {id}` starts it again"),
+                false => eprintln!("node {id} {how}; restart it with `gracchus cluster start {id}`"),
             }
             Ended {
                 node: self.node.clone(),
@@ -312,7 +315,7 @@ impl Watched {
             }
         });
         if pid.is_some() && before != pid {
-            eprintln!("node {id} was started again");
+            eprintln!("node {id} was restarted");
             return None;
         }
         ended
@@ -372,10 +375,10 @@ fn is_warning(line: &str) -> bool {
 fn how_it_ended(status: Option<ExitStatus>) -> String {
     use std::os::unix::process::ExitStatusExt as _;
     match status.map(|status| (status.code(), status.signal())) {
-        Some((Some(0), _)) => "stopped in order".to_owned(),
-        Some((Some(code), _)) => format!("ended with exit code {code}"),
-        Some((None, Some(signal))) => format!("was ended by signal {signal}"),
-        _ => "ended".to_owned(),
+        Some((Some(0), _)) => "shut down cleanly".to_owned(),
+        Some((Some(code), _)) => format!("exited with code {code}"),
+        Some((None, Some(signal))) => format!("was killed by signal {signal}"),
+        _ => "exited".to_owned(),
     }
 }
 
@@ -408,6 +411,6 @@ mod tests {
         assert_eq!(args(Some(2), Some(9500)).nodes().unwrap().len(), 2);
         let refused = |count, port| args(count, port).nodes().unwrap_err().to_string();
         assert!(refused(Some(3), None).contains("has a cluster of 2 nodes"));
-        assert!(refused(None, Some(9501)).contains("its own ports"));
+        assert!(refused(None, Some(9501)).contains("different ports"));
     }
 }

@@ -16,12 +16,12 @@ const LOOK_EVERY: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 pub(crate) struct AddArgs {
-    /// The node.id of a controller that runs, or is about to
+    /// The controller's node.id; it must be running or about to start
     node: i32,
-    /// It takes the place of the voter with the same id, whose disk is lost
+    /// Replace the voter with the same id whose disk was lost
     #[arg(long)]
     replace: bool,
-    /// How long to wait for it to run and to catch up
+    /// How long to wait for the controller to start and catch up
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     wait: u64,
     #[command(flatten)]
@@ -30,9 +30,9 @@ pub(crate) struct AddArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct RemoveArgs {
-    /// The node.id of a controller; it may lead, and it need not run
+    /// The controller's node.id; it can be the leader, or offline
     node: i32,
-    /// Have the cluster forget it too: it will not come back
+    /// Also unregister the controller, to remove it permanently
     #[arg(long)]
     unregister: bool,
     #[command(flatten)]
@@ -55,11 +55,13 @@ fn next<'a>(quorum: &'a QuorumDescription, args: &AddArgs) -> Next<'a> {
         (Some(former), Some(_)) => Next::RemoveFormer(former),
         (Some(_), None) => Next::Nothing,
         (None, None) => Next::Wait(
-            "it does not follow the metadata log: format it with this cluster's id and --no-initial-controllers, name \
-             the controllers in its controller.quorum.bootstrap.servers, and start it",
+            "it is not fetching the metadata log; format it with this cluster's id and \
+             --no-initial-controllers, list the controllers in its controller.quorum.bootstrap.servers, and \
+             start it",
         ),
         (None, Some(observer)) if observer.endpoints.is_empty() => Next::Wait(
-            "it has not registered as a controller: it still starts, or its process.roles lacks `controller`",
+            "it has not registered as a controller; it is still starting, or its process.roles lacks \
+             `controller`",
         ),
         (None, Some(observer)) => Next::Add(observer),
     }
@@ -76,23 +78,23 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
         }
         let reason = match next(&quorum, &args) {
             Next::Nothing if !args.replace || is_added || has_asked_since(&first, &quorum, id) => {
-                return done(&args.cluster, &quorum, &format!("controller {id} votes"));
+                return done(&args.cluster, &quorum, &format!("controller {id} is a voter"));
             }
             Next::Nothing => {
-                "neither the voter of that id nor a node with a new disk has been heard yet".to_owned()
+                "no fetch yet from either the existing voter or a node with a new disk".to_owned()
             }
             Next::Wait(reason) => reason.to_owned(),
             Next::RemoveFormer(former) => {
                 anyhow::ensure!(
                     args.replace,
-                    "node {id} votes with another disk ({}) than the one that it runs on now; if that one is lost, add \
-                     --replace",
+                    "node {id} is a voter with directory id {}, but now runs with a different one; if the \
+                     old disk is lost, add --replace",
                     former.directory_id
                 );
                 match client.remove_raft_voter(id, former.directory_id).await {
                     Ok(()) => {
                         let disk = former.directory_id;
-                        eprintln!("controller {id} with its former disk ({disk}) votes no more");
+                        eprintln!("removed voter {id} with the old directory id {disk}");
                         continue;
                     }
                     // It may have seen to that by itself, or an answer was lost.
@@ -115,7 +117,7 @@ pub(super) async fn add(args: AddArgs) -> anyhow::Result<()> {
         let waited = began.elapsed().as_secs();
         anyhow::ensure!(
             waited < args.wait,
-            "controller {id} does not vote after {waited} s: {reason}"
+            "controller {id} is not a voter after {waited} s: {reason}"
         );
         if reason != said {
             eprintln!("waiting for controller {id}: {}", output::harmless(&reason));
@@ -148,8 +150,8 @@ async fn admit(client: &Client, observer: &QuorumReplica) -> Result<(), ClientEr
 pub(crate) async fn let_change(client: &Client) -> Result<(), ClientError> {
     if client.let_voters_change().await? {
         eprintln!(
-            "the quorum keeps its voters itself from now on (kraft.version 1): in each node's configuration, replace \
-             controller.quorum.voters by controller.quorum.bootstrap.servers"
+            "the quorum is now dynamic (kraft.version 1); replace controller.quorum.voters with \
+             controller.quorum.bootstrap.servers in each node's configuration"
         );
     }
     Ok(())
@@ -162,14 +164,14 @@ pub(super) async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
     if votes {
         anyhow::ensure!(
             before.voters.len() > 1,
-            "controller {id} is the last voter: add another first"
+            "cannot remove controller {id}: it is the last voter; add another first"
         );
         let_change(&client).await?;
         client.remove_voter(id).await?;
     }
     let mut what = match votes {
-        true => format!("controller {id} votes no more"),
-        false => format!("node {id} is no voter"),
+        true => format!("removed controller {id} from the voters"),
+        false => format!("node {id} is not a voter"),
     };
     // Answered once somebody leads: the one that is removed may have.
     let quorum = client.describe_quorum().await?;
@@ -178,7 +180,7 @@ pub(super) async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
             Err(error) if error.code() != Some(ErrorCode::ControllerIdNotRegistered) => {
                 return Err(error.into());
             }
-            _ => what += ", and is not registered",
+            _ => what += " and is unregistered",
         }
     }
     done(&args.cluster, &quorum, &what)
@@ -188,7 +190,7 @@ fn done(cluster: &ClusterArgs, quorum: &QuorumDescription, what: &str) -> anyhow
     let ids: Vec<i32> = quorum.voters.iter().map(|voter| voter.id).collect();
     let listed = output::joined(&ids, ", ");
     let spare = ids.len().saturating_sub(1) / 2;
-    let sentence = format!("{what}; the voters are {listed}, of which {spare} may fail");
+    let sentence = format!("{what}; voter ids: {listed}; failures tolerated: {spare}");
     output::done(
         cluster.output,
         &sentence,

@@ -27,7 +27,8 @@ impl SetupArgs {
                 .filter(|id| *id != own.cluster_id && config.quorum.zookeeper.is_none())
             {
                 return Err(Usage(format!(
-                    "{} belongs to cluster {}, but the environment names cluster {id}; correct CLUSTER_ID, or mount another volume",
+                    "{} belongs to cluster {}, but the environment specifies cluster {id}; correct \
+                     CLUSTER_ID, or mount another volume",
                     dir.display(),
                     own.cluster_id
                 ))
@@ -35,7 +36,8 @@ impl SetupArgs {
             }
             if !given.scram_credentials()?.is_empty() {
                 tracing::warn!(
-                    "SCRAM users come from the environment only at the first start; change them with `gracchus user`"
+                    "SCRAM users in the environment apply only at the first start; change them with \
+                     `gracchus user`"
                 );
             }
             return Ok(());
@@ -59,8 +61,9 @@ impl SetupArgs {
         );
         if options.initial_controllers == InitialControllers::None {
             tracing::warn!(
-                "this controller joins an existing quorum; a new one needs KAFKA_CONTROLLER_QUORUM_VOTERS or \
-                 KAFKA_INITIAL_CONTROLLERS, and empty directories"
+                "this controller will join an existing quorum; to create a new quorum, set \
+                 KAFKA_CONTROLLER_QUORUM_VOTERS or KAFKA_INITIAL_CONTROLLERS and start with empty \
+                 directories"
             );
         }
         Ok(())

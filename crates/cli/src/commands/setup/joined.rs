@@ -14,9 +14,9 @@ use crate::args::Connect;
 /// For how long the cluster is waited for: it may have been started at the same moment.
 const PATIENCE: Duration = Duration::from_secs(30);
 
-const OPEN_UP: &str = "start it again with `gracchus server --data-dir FOLDER --host NAME`, where FOLDER is its own, \
-    also that of `gracchus dev`, and NAME is how other machines reach it; or change listeners and advertised.listeners \
-    in its file";
+const OPEN_UP: &str = "restart that node with `gracchus server --data-dir DIR --host NAME`, where DIR is \
+     its data directory (including one from `gracchus dev`) and NAME is reachable from other machines, or \
+     change its listeners and advertised.listeners";
 
 /// A cluster that runs.
 #[derive(Debug, Default)]
@@ -49,12 +49,13 @@ impl Joined {
             .collect();
         let peer = *serving
             .first()
-            .context("no broker of that cluster serves at present")?;
+            .context("the cluster has no active broker")?;
         // Before anything else is asked: it would be asked of this machine.
         if let Some(near) = serving.iter().find(|it| is_far && is_loopback(&it.host)) {
             let (id, address) = (near.id, near.address());
             anyhow::bail!(
-                "broker {id} has others reach it at {address}, which is their own machine; {OPEN_UP}"
+                "broker {id} advertises the loopback address {address}, which other machines cannot reach; \
+                 {OPEN_UP}"
             );
         }
         let mut joined = Joined {
@@ -63,13 +64,13 @@ impl Joined {
             serving_ids: serving.iter().map(|it| it.id).collect(),
             own_host: match &args.host {
                 Some(host) => host.clone(),
-                None => way_to(&peer.address()).context("name this machine with --host")?,
+                None => way_to(&peer.address()).context("specify this machine's address with --host")?,
             },
             ..Joined::default()
         };
         let resource = [ConfigResource::Broker(peer.id)];
         for (_, entries) in client.describe_configs(&resource, ConfigDetail::Values).await? {
-            let entries = entries.with_context(|| format!("the settings of broker {}", peer.id))?;
+            let entries = entries.with_context(|| format!("cannot describe the configuration of broker {}", peer.id))?;
             joined
                 .settings
                 .extend(entries.into_iter().map(|it| (it.name.clone(), it)));
@@ -80,7 +81,7 @@ impl Joined {
                 .listeners()
                 .iter()
                 .any(|(name, port)| *port == "0" && joined.is_of_controllers(name)),
-            "the controller of node {} has another port at each start, as under `gracchus dev`; {OPEN_UP}",
+            "the controller of node {} uses a random port at each start, as with `gracchus dev`; {OPEN_UP}",
             peer.id
         );
         if let Some(near) = joined
@@ -89,7 +90,8 @@ impl Joined {
             .find(|it| is_far && is_loopback(host_of(it)))
         {
             anyhow::bail!(
-                "a controller has others reach it at {near}, which is their own machine; {OPEN_UP}"
+                "a controller advertises the loopback address {near}, which other machines cannot reach; \
+                 {OPEN_UP}"
             );
         }
         Ok(joined)
@@ -150,7 +152,7 @@ impl Joined {
 pub(super) async fn let_voters_change(server: &str, args: &SetupArgs) -> anyhow::Result<()> {
     let client = connect(server, args).await?;
     let changed = crate::commands::quorum::let_change(&client).await;
-    changed.context("--voter: the voters of controller.quorum.voters cannot move into the metadata log")
+    changed.context("--voter: cannot convert the static quorum (controller.quorum.voters) to a dynamic one")
 }
 
 async fn connect(server: &str, args: &SetupArgs) -> anyhow::Result<Client> {
@@ -173,9 +175,9 @@ async fn connect(server: &str, args: &SetupArgs) -> anyhow::Result<Client> {
         }
         anyhow::ensure!(
             began.elapsed() < PATIENCE,
-            "{error}\n  A node that listens on localhost alone is not heard from other machines: {OPEN_UP}"
+            "{error}\n  if the node listens only on localhost, other machines cannot reach it: {OPEN_UP}"
         );
-        tracing::warn!("{error}; trying again");
+        tracing::warn!("{error}; retrying");
     }
 }
 
@@ -201,7 +203,7 @@ pub(super) fn is_loopback(host: &str) -> bool {
 /// The address of this machine from which another is reached. Nothing is sent.
 fn way_to(address: &str) -> anyhow::Result<String> {
     let resolved = address.to_socket_addrs().ok().and_then(|mut all| all.next());
-    let peer = resolved.with_context(|| format!("{address} cannot be resolved"))?;
+    let peer = resolved.with_context(|| format!("cannot resolve {address}"))?;
     if peer.ip().is_loopback() {
         return Ok("localhost".to_owned());
     }

@@ -34,36 +34,36 @@ const FOLDER: &str = "./gracchus-node";
 #[derive(Debug, Default, Args)]
 #[command(group = ArgGroup::new("setup").multiple(true).args(["data_dir", "join"]))]
 pub(crate) struct SetupArgs {
-    /// A folder for the node's data and its server.properties. An empty one is formatted, without --join for a new
-    /// cluster; one that `gracchus dev` left is taken over [default with --join: ./gracchus-node]
-    #[arg(short, long, value_name = "FOLDER")]
+    /// Directory for the node's data and server.properties. An empty one is formatted, for a new cluster
+    /// unless --join is set; one from `gracchus dev` is reused [default with --join: ./gracchus-node]
+    #[arg(short, long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
-    /// Format an empty folder even though its disk does not seem to be mounted
+    /// Format an empty directory even if its disk appears to be unmounted
     #[arg(long)]
     ignore_unmounted: bool,
-    /// Become a broker of the cluster that this broker is of. Only the first start asks it
+    /// Join the cluster of the broker at this address; contacted only at the first start
     #[arg(long, value_name = "HOST:PORT")]
     join: Option<String>,
-    /// Become a controller too, and vote; three voters outlive one, five two. Voters that controller.quorum.voters
-    /// names move into the metadata log for that, for good
+    /// Also join as a controller and voter; three voters tolerate one failure, five tolerate two.
+    /// Irreversibly converts a static quorum (controller.quorum.voters) to a dynamic one
     #[arg(long, requires = "join")]
     voter: bool,
-    /// The name or address by which clients and other nodes reach this machine [default: localhost; with --join, the
-    /// address that leads to the cluster]
+    /// Host name or address to advertise to clients and other nodes [default: localhost; with --join, the
+    /// local address that routes to the cluster]
     #[arg(long, value_name = "NAME", requires = "setup")]
     host: Option<String>,
-    /// The port for clients; that of the controller is 100 above [default: 9092]
+    /// Client port; the controller uses this port plus 100 [default: 9092]
     #[arg(short, long, requires = "setup", value_parser = clap::value_parser!(u16).range(1..=60_000))]
     port: Option<u16>,
-    /// The id of the node: for nodes that join at the same time, and for one that replaces another [default: the next]
+    /// Node id; set it when several nodes join concurrently or to replace a node [default: the next id]
     #[arg(long, value_name = "ID", requires = "setup", value_parser = clap::value_parser!(i32).range(0..))]
     node_id: Option<i32>,
-    /// With --join: a file of client settings with which the cluster is asked, as an administrator
+    /// With --join: client properties file with administrator credentials for the cluster
     #[arg(long, value_name = "FILE", env = "GRACCHUS_COMMAND_CONFIG")]
     command_config: Option<PathBuf>,
-    /// A copy of the secrets of a cluster that was formatted with --secure [default: the folder of --command-config,
-    /// if it is one]
-    #[arg(long, value_name = "FOLDER", requires = "join")]
+    /// Directory with a copy of the secrets of a cluster formatted with --secure [default: the directory of
+    /// --command-config, if it contains them]
+    #[arg(long, value_name = "DIR", requires = "join")]
     secrets: Option<PathBuf>,
 }
 
@@ -119,7 +119,7 @@ impl SetupArgs {
         if let Some(server) = self.join.as_deref().filter(|_| self.voter && is_fixed) {
             with_runtime(let_voters_change(server, self))?;
         }
-        write(&file, &changes).with_context(|| format!("{} cannot be written", file.display()))?;
+        write(&file, &changes).with_context(|| format!("cannot write {}", file.display()))?;
         if own_id.is_none() {
             self.format(&file, &config, joined, cluster_id)?;
             machine.remember(&metadata_dir);
@@ -158,14 +158,15 @@ impl SetupArgs {
             }
         }
         tracing::info!(
-            "formatted as node {} of the cluster {cluster_id}; its settings are in {}",
+            "formatted node {} for cluster {cluster_id}; its configuration is in {}",
             config.node_id,
             file.display()
         );
         if self.join.is_none() {
             tracing::warn!(
-                "{} was empty: this is a NEW cluster without topics. If you expected existing data, stop this node, remove \
-                 what it has created and mount the disk. `gracchus server {}` starts it without ever formatting",
+                "{} was empty: this is a NEW cluster without topics. If you expected existing data, stop \
+                 this node, remove the files it created and mount the disk. `gracchus server {}` starts the \
+                 node without ever formatting",
                 config.metadata_log_dir.display(),
                 file.display()
             );
@@ -194,8 +195,8 @@ fn check_not_redirected(given: &Given, folder: &Path) -> Result<(), Usage> {
         .filter_map(|key| given.origin(key));
     match origins.next() {
         Some(Origin::Variable(variable)) if identity(folder).is_some() => Err(Usage(format!(
-            "{} holds a node, but {variable} names a directory that is not formatted: unset the variable, or choose \
-             another --data-dir",
+            "{} contains a node's data, but {variable} points to an unformatted directory; unset the \
+             variable, or choose another --data-dir",
             folder.display()
         ))),
         _ => Ok(()),
@@ -218,8 +219,9 @@ fn check_none_was_used(given: &Given) -> Result<(), Usage> {
         .map(|dir| Path::new(dir.trim()));
     match dirs.find(was_used) {
         Some(dir) => Err(Usage(format!(
-            "{} is of a node that has run, and the directory of its metadata is not formatted: mount that disk; if it is a \
-             new one, format it with `gracchus storage format --ignore-formatted` (docs/operations/disks.md)",
+            "{} contains a node's data, but the metadata log directory is not formatted; mount that disk, \
+             or format a new one with `gracchus storage format --ignore-formatted` (see \
+             docs/operations/disks.md)",
             dir.display()
         ))),
         None => Ok(()),

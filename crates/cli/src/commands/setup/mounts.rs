@@ -42,7 +42,8 @@ impl Machine {
         match self.missing_mount(&dir).or_else(|| self.missing_data(&dir)) {
             None => Ok(()),
             Some(why) => Err(Usage(format!(
-                "{} is not formatted, and {why}: mount its disk there; to format it as it is, add --ignore-unmounted",
+                "{} is not formatted, and {why}; mount its disk, or add --ignore-unmounted to format it \
+                 anyway",
                 dir.display()
             ))),
         }
@@ -73,7 +74,7 @@ impl Machine {
             .collect();
         if let Err(error) = replace(history, &(lines.join("\n") + "\n")) {
             tracing::info!(
-                "{} cannot be written, so a later start may not notice an unmounted disk: {error}",
+                "cannot write {}, so a later start may not detect an unmounted disk: {error}",
                 history.display()
             );
         }
@@ -101,7 +102,7 @@ impl Machine {
         let (point, print) = line.split_once('\t')?;
         if !self.mount_point(dir)?.starts_with(point) {
             return Some(format!(
-                "a node has run in it while a file system was mounted at {point}"
+                "it was previously used with a file system mounted at {point}"
             ));
         }
         // An empty directory has taken its place, as when the disk is mounted under another name.
@@ -109,7 +110,7 @@ impl Machine {
         let mut siblings = siblings.flatten().map(|entry| entry.path());
         let moved = siblings.find(|sibling| fingerprint(sibling).as_deref() == Some(print))?;
         Some(format!(
-            "the data of the node that has run in it is now at {}",
+            "its previous data is now at {}",
             moved.display()
         ))
     }

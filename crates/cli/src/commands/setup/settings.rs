@@ -52,13 +52,13 @@ pub(super) fn changes(
     let knows_others = given.get(BOOTSTRAP_SERVERS).or(given.get(VOTERS)).is_some();
     match (own_id, &args.join, knows_others) {
         (Some(_), Some(_), false) => {
-            let text = "this node has the data of a cluster of its own, and cannot join another: name an empty folder \
-                        with --data-dir, or leave --join out";
+            let text = "this node already has its own cluster and cannot join another; specify an empty \
+                 directory with --data-dir, or omit --join";
             return Err(Usage(text.to_owned()));
         }
         (None, None, true) => {
-            let text = "this node is not formatted, and its settings name controllers: add --join with a broker of their \
-                        cluster, or use `gracchus storage format`";
+            let text = "this node is not formatted, but its configuration lists controllers; add --join \
+                 with a broker of that cluster, or run `gracchus storage format`";
             return Err(Usage(text.to_owned()));
         }
         _ => {}
@@ -85,7 +85,7 @@ impl Filling<'_> {
         let said = self.given.get("node.id").or(self.given.get("broker.id"));
         let had = said.and_then(|id| id.trim().parse::<i32>().ok()).or(own_id);
         if let Some((had, asked)) = had.zip(self.args.node_id).filter(|(had, asked)| had != asked) {
-            return Err(Usage(format!("--node-id {asked}: this is node {had}")));
+            return Err(Usage(format!("--node-id {asked} does not match this node's id {had}")));
         }
         let last = joined.and_then(|it| it.known_ids.last().copied());
         let id = had
@@ -93,7 +93,8 @@ impl Filling<'_> {
             .unwrap_or(last.unwrap_or(0).saturating_add(1));
         if joined.is_some_and(|it| it.serving_ids.contains(&id)) {
             return Err(Usage(format!(
-                "the cluster has a broker {id} that serves: stop that one if this is to replace it, or choose another id"
+                "broker {id} is already active in the cluster; stop it first to replace it, or choose \
+                 another id"
             )));
         }
         if said.is_none() {
@@ -109,7 +110,8 @@ impl Filling<'_> {
         }
         if folder.contains(',') {
             return Err(Usage(format!(
-                "{folder}: a folder with a comma in its name cannot be in log.dirs; choose another with --data-dir"
+                "invalid directory {folder}: a path in log.dirs cannot contain a comma; choose another with \
+                 --data-dir"
             )));
         }
         self.fill("log.dirs", &folder);
@@ -175,9 +177,9 @@ impl Filling<'_> {
                     && !protocol.trim().eq_ignore_ascii_case("PLAINTEXT")
             });
         if is_secured && self.args.secrets().is_none() {
-            let text = "this cluster is secured, and a node needs keys: name a copy of the folder that `storage format \
-                        --secure` made with --secrets, or give a file with this node's listeners and its own ssl.* and \
-                        sasl.* settings";
+            let text = "the cluster is secured, so this node needs credentials; pass --secrets with a copy \
+                 of the directory created by `storage format --secure`, or a configuration file with this \
+                 node's listeners and ssl.* and sasl.* keys";
             return Err(Usage(text.to_owned()));
         }
         // Securing changes this before the format.
@@ -216,8 +218,8 @@ impl Filling<'_> {
                 .get("process.roles")
                 .is_some_and(|it| !it.contains("controller"))
         {
-            let text = "--voter: this node is a broker only by its settings; docs/operations/quorum.md says how it \
-                        becomes a voter";
+            let text = "--voter: this node's process.roles does not include controller; see \
+                 docs/operations/quorum.md to make it a voter";
             return Err(Usage(text.to_owned()));
         }
         let Some(listeners) = given.get("listeners") else {
@@ -230,7 +232,7 @@ impl Filling<'_> {
         };
         if let Some(port) = args.port.filter(|port| !has(port)) {
             return Err(Usage(format!(
-                "--port {port}: this node has listeners={listeners}; change that, or leave --port out"
+                "--port {port} conflicts with listeners={listeners}; change listeners, or omit --port"
             )));
         }
         let told = given.get("advertised.listeners").unwrap_or(listeners);

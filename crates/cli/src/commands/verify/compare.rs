@@ -35,21 +35,21 @@ impl fmt::Display for Difference {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Difference::Damaged { offset, broker } => {
-                write!(f, "the copy on broker {broker} is damaged at offset {offset}")
+                write!(f, "the replica on broker {broker} is corrupt at offset {offset}")
             }
             Difference::Missing {
                 offset, has, lacks, ..
             } => {
                 write!(
                     f,
-                    "broker {has} has a batch up to offset {offset} that broker {lacks} lacks"
+                    "the batch ending at offset {offset} is on broker {has} but missing on broker {lacks}"
                 )
             }
             Difference::Other { offset, copies } => {
                 let [(one, _), (other, _)] = copies;
                 write!(
                     f,
-                    "brokers {one} and {other} have other records in the batch up to offset {offset}"
+                    "brokers {one} and {other} have different records in the batch ending at offset {offset}"
                 )
             }
         }
@@ -130,7 +130,7 @@ impl Cursor {
         for (broker, answer) in answers {
             let batches = self.read(*broker, answer);
             if batches.is_empty() {
-                self.trouble = Some(format!("broker {broker} has nothing at offset {}", self.offset));
+                self.trouble = Some(format!("broker {broker} returned no records at offset {}", self.offset));
             }
             logs.push((*broker, batches));
         }
@@ -254,14 +254,14 @@ pub(crate) async fn round(
                     return Err(ClientError::Broker { what, error });
                 }
                 Some(Ok(Some(Err(error)))) => {
-                    cursor.trouble = Some(format!("broker {broker} answers {error}"));
+                    cursor.trouble = Some(format!("broker {broker} returned {error}"));
                     if error.code == ErrorCode::OffsetOutOfRange {
                         let start = start_on(client, broker, &cursor.partition).await;
                         cursor.offset = cursor.offset.max(start.unwrap_or(0));
                     }
                 }
                 Some(Err(error)) => cursor.trouble = Some(format!("broker {broker}: {error}")),
-                Some(Ok(None)) | None => cursor.trouble = Some(format!("broker {broker} says nothing of it")),
+                Some(Ok(None)) | None => cursor.trouble = Some(format!("broker {broker} omitted the partition from its response")),
             }
         }
         if read.len() == cursor.replicas.len() {

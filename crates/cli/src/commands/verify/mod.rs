@@ -28,7 +28,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Args)]
 pub(crate) struct VerifyArgs {
-    /// Whole topics, or partitions as TOPIC:0,1 [default: all]
+    /// Topics, or partitions as TOPIC:0,1 [default: all]
     partitions: Vec<Selected>,
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -65,7 +65,7 @@ async fn tell(client: &Client, chosen: &Described, format: Format) -> anyhow::Re
     };
     let same = chosen.keys().filter(is_same).count();
     lines.push(format!(
-        "all copies are the same in {same} of {}, over {}",
+        "replicas match in {same} of {} ({} compared)",
         counted(chosen.len(), "partition"),
         counted(offsets, "offset")
     ));
@@ -99,7 +99,7 @@ async fn verify(client: &Client, chosen: &Described, bar: &mut Bar) -> anyhow::R
         let Some((start, _)) = bounds.get(partition) else {
             findings
                 .not_compared
-                .insert(partition.clone(), "no leader answers".to_owned());
+                .insert(partition.clone(), "no leader available".to_owned());
             continue;
         };
         let behind: Vec<i32> = state
@@ -110,7 +110,7 @@ async fn verify(client: &Client, chosen: &Described, bar: &mut Bar) -> anyhow::R
             .collect();
         if !behind.is_empty() {
             let why = format!(
-                "the copy on broker {} is not in sync, and was left out",
+                "skipped the out-of-sync replica on broker {}",
                 ids(&behind)
             );
             findings.not_compared.insert(partition.clone(), why);

@@ -14,15 +14,15 @@ use crate::signals::StopSignals;
 
 #[derive(Debug, Args)]
 pub(crate) struct ConsoleArgs {
-    /// Where to serve, such as https://0.0.0.0:8443; beyond this machine it takes https and --sign-in [default:
-    /// http://localhost:8080, or a free port]
+    /// Address to listen on, such as https://0.0.0.0:8443; a non-loopback address requires https and
+    /// --sign-in [default: http://localhost:8080, or a free port]
     #[arg(long, value_name = "ADDRESS")]
     listen: Option<Address>,
-    /// What the console never shows, such as 'payments-*:value.card'; may be given several times
+    /// Field to mask in the console, such as 'payments-*:value.card'; repeatable
     #[arg(long = "mask", value_name = "TOPIC:FIELD")]
     masks: Vec<String>,
-    /// Everybody signs in and has their own rights, by the first of these mechanisms that the cluster takes; the login
-    /// that is given here then serves the topic of schemas alone
+    /// Require users to sign in and act with their own permissions, using the first of these SASL mechanisms
+    /// that the cluster accepts; this command's credentials are then used only for the schemas topic
     #[arg(
         long,
         value_name = "MECHANISMS",
@@ -33,19 +33,19 @@ pub(crate) struct ConsoleArgs {
         value_parser = ["SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN", "OAUTHBEARER"]
     )]
     sign_in: Option<Vec<String>>,
-    /// The claim of a token that the cluster takes the principal from, its sasl.oauthbearer.sub.claim.name
+    /// Token claim that holds the principal, as in the cluster's sasl.oauthbearer.sub.claim.name
     #[arg(long, value_name = "CLAIM", requires = "sign_in")]
     principal_claim: Option<String>,
-    /// For https: a file of PEM with a key and its certificate, read again when it changes
+    /// PEM file with the private key and certificate for https; reloaded when it changes
     #[arg(long, value_name = "FILE")]
     certificate: Option<PathBuf>,
-    /// A further name by which it is reached, as web.hosts of a node; may be given several times
+    /// Additional host name to accept, like a node's web.hosts; repeatable
     #[arg(long = "host-name", value_name = "NAME")]
     hosts: Vec<String>,
-    /// Serve beyond this machine without https or a sign-in, as web.insecure of a node
+    /// Allow a non-loopback address without https or sign-in, like a node's web.insecure
     #[arg(long)]
     insecure: bool,
-    /// The IP address or CIDR range of a reverse proxy, as web.trusted.proxies of a node; may be given several times
+    /// IP address or CIDR range of a reverse proxy, like a node's web.trusted.proxies; repeatable
     #[arg(long = "trusted-proxy", value_name = "ADDRESS", value_delimiter = ',')]
     trusted_proxies: Vec<TrustedProxy>,
     #[command(flatten)]
@@ -64,7 +64,8 @@ pub(crate) async fn run(args: ConsoleArgs) -> anyhow::Result<()> {
     let sign_in = match args.sign_in {
         Some(_) if !own.security_protocol.has_sasl() => {
             return refused(
-                "--sign-in needs a listener with SASL; name one with -b, and say how it is reached",
+                "--sign-in requires a SASL listener; specify one with -b, and its security.protocol with \
+                 --command-config or -X",
             );
         }
         Some(mechanisms) => SignIn::Sasl {
@@ -73,7 +74,8 @@ pub(crate) async fn run(args: ConsoleArgs) -> anyhow::Result<()> {
         },
         None if !address.is_loopback() && own.security_protocol != SecurityProtocol::Plaintext => {
             return refused(
-                "who reaches --listen would act with your login; add --sign-in, or listen on localhost",
+                "anyone who can reach --listen would act with your credentials; add --sign-in, or listen on \
+                 localhost",
             );
         }
         None => SignIn::Nobody,
@@ -93,8 +95,8 @@ pub(crate) async fn run(args: ConsoleArgs) -> anyhow::Result<()> {
         Err(web::StartError::NoCertificate(_)) => return refused("https needs --certificate"),
         Err(_) => {
             return refused(
-                "other machines reach --listen, so it needs https and --sign-in; or --insecure, where the network or a \
-                 proxy sees to both",
+                "--listen is reachable from other machines, so it requires https and --sign-in; use \
+                 --insecure if the network or a proxy provides both",
             );
         }
         Ok(()) => {}

@@ -153,7 +153,7 @@ impl Beside {
     pub(crate) async fn run(mut self) -> std::ops::ControlFlow<()> {
         while let Some((subject, id, mut tell)) = self.questions.recv().await {
             if self.started.is_none() {
-                let told = |error: &anyhow::Error| tracing::error!("schemas cannot be checked: {error:#}");
+                let told = |error: &anyhow::Error| tracing::error!("cannot validate schemas: {error:#}");
                 self.started = start(Ports::default(), &self.inside).inspect_err(told).ok();
             }
             let Some(Started { registry, server }) = &self.started else {
@@ -165,7 +165,7 @@ impl Beside {
                     () = tell.closed() => {}
                     has = registry.subject_has(&subject, id) => match has {
                         Ok(has) => drop(tell.send(has)),
-                        Err(why) => tracing::debug!("the schemas of {subject} cannot be read: {why}"),
+                        Err(why) => tracing::debug!("cannot read the schemas of subject {subject}: {why}"),
                     },
                 }
             });

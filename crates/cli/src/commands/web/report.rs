@@ -15,18 +15,18 @@ type Line = (&'static str, fn(&Sample) -> Option<f64>);
 
 const CHARTS: [(&str, Unit, &[Line]); 9] = [
     (
-        "Clients",
+        "Client traffic",
         Unit::BytesPerSecond,
         &[("in", |it| it.bytes_in), ("out", |it| it.bytes_out)],
     ),
     ("Records", Unit::PerSecond, &[("produced", |it| it.records_in)]),
-    ("Requests", Unit::PerSecond, &[("answered", |it| it.requests)]),
+    ("Requests", Unit::PerSecond, &[("completed", |it| it.requests)]),
     (
-        "Time to answer, p99",
+        "Request latency, p99",
         Unit::Milliseconds,
         &[
             ("produce", |it| it.produce_p99_ms),
-            ("fetch, with its wait", |it| it.fetch_p99_ms),
+            ("fetch, including wait", |it| it.fetch_p99_ms),
         ],
     ),
     (
@@ -37,12 +37,12 @@ const CHARTS: [(&str, Unit, &[Line]); 9] = [
     (
         "Under-replicated partitions",
         Unit::Count,
-        &[("led here", |it| Some(it.under_replicated.into()))],
+        &[("as leader", |it| Some(it.under_replicated.into()))],
     ),
     ("CPU", Unit::Percent, &[("of one core", |it| it.cpu_percent)]),
     ("Memory", Unit::Bytes, &[("resident", |it| it.memory_bytes)]),
     (
-        "Syncs",
+        "Disk sync time",
         Unit::Milliseconds,
         &[("median, slowest disk", |it| it.sync_ms)],
     ),
@@ -126,17 +126,17 @@ fn trouble(fact: Fact) -> Fact {
 fn of_dir(dir: &DirFacts) -> Facts {
     let state = match &dir.trouble {
         Some(why) => trouble(words("State", why)),
-        None if dir.is_full => trouble(words("State", "full: clients' records are refused")),
-        None => words("State", "in use"),
+        None if dir.is_full => trouble(words("State", "full: produce requests are rejected")),
+        None => words("State", "online"),
     };
     let checkpoint = dir
         .checkpointed
         .map(|ago| now_ms() as f64 - ago.as_millis() as f64);
     let facts = [
         Some(state),
-        (dir.returns > 0).then(|| trouble(figure("Taken into use again", dir.returns as f64, Unit::Count))),
+        (dir.returns > 0).then(|| trouble(figure("Times brought back online", dir.returns as f64, Unit::Count))),
         dir.sync_time
-            .map(|it| figure("A sync takes", it.as_secs_f64() * 1000.0, Unit::Milliseconds)),
+            .map(|it| figure("Sync time", it.as_secs_f64() * 1000.0, Unit::Milliseconds)),
         Some(words("Journal", dir.journal)),
         checkpoint.map(|at| figure("Last checkpoint", at, Unit::Time)),
     ];
@@ -156,15 +156,15 @@ fn of_start(found: &Repairs) -> Facts {
         title: format!("Recovery of {}", found.dir.display()),
         facts: vec![
             words("Last shutdown", left),
-            figure("Logs repaired", found.logs as f64, Unit::Count),
+            figure("Logs recovered", found.logs as f64, Unit::Count),
             figure(
-                "Brought back by the journal",
+                "Replayed from the journal",
                 found.replayed_bytes as f64,
                 Unit::Bytes,
             ),
-            figure("Cut off", found.cut_bytes as f64, Unit::Bytes),
+            figure("Truncated", found.cut_bytes as f64, Unit::Bytes),
             trouble(figure(
-                "Partitions that lacked records",
+                "Partitions with missing records",
                 found.lacking.len() as f64,
                 Unit::Count,
             )),
@@ -180,7 +180,7 @@ fn of_scrubbing(disks: &Disks) -> Facts {
             figure("Checked", disks.checked_bytes as f64, Unit::Bytes),
             figure("Passes", disks.passes as f64, Unit::Count),
             figure("Segments repaired", disks.repaired as f64, Unit::Count),
-            trouble(figure("Segments damaged now", disks.damaged as f64, Unit::Count)),
+            trouble(figure("Corrupt segments", disks.damaged as f64, Unit::Count)),
         ],
     }
 }

@@ -113,13 +113,13 @@ fn a_node_that_could_not_belong_to_the_cluster_is_not_made() {
         let outcome = changes(args, &Given::default(), Path::new("/d"), own_id, joined);
         outcome.unwrap_err().to_string()
     };
-    assert!(refused(&joining(), Some(1), None).contains("a cluster of its own"));
+    assert!(refused(&joining(), Some(1), None).contains("already has its own cluster"));
     assert!(refused(&joining(), None, Some(&cluster("IN:SSL"))).contains("--secrets"));
     let twin = SetupArgs {
         node_id: Some(1),
         ..joining()
     };
-    assert!(refused(&twin, None, Some(&cluster(""))).contains("a broker 1 that serves"));
+    assert!(refused(&twin, None, Some(&cluster(""))).contains("broker 1 is already active"));
 }
 
 #[test]

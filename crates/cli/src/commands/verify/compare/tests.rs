@@ -48,15 +48,15 @@ fn each_kind_of_difference_is_found_where_it_is() {
     let found = |other: &[Vec<u8>]| compared("t", &one, other).1;
     assert_eq!(
         found(&[batch(&[0], "a"), batch(&[1], "x")]),
-        ["brokers 1 and 2 have other records in the batch up to offset 1"]
+        ["brokers 1 and 2 have different records in the batch ending at offset 1"]
     );
     assert_eq!(
         found(&[batch(&[0], "a"), batch(&[2], "c")]),
-        ["broker 1 has a batch up to offset 1 that broker 2 lacks"]
+        ["the batch ending at offset 1 is on broker 1 but missing on broker 2"]
     );
     let mut damaged = one.clone();
     *damaged[1].last_mut().unwrap() ^= 1;
-    assert_eq!(found(&damaged), ["the copy on broker 2 is damaged at offset 1"]);
+    assert_eq!(found(&damaged), ["the replica on broker 2 is corrupt at offset 1"]);
 }
 
 #[test]
