@@ -14,8 +14,8 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     // The call fails if no broker answers. Each topic has a result of its own.
     for (name, outcome) in client.create_topics(&[orders], CreateMode::Create).await? {
         match outcome {
-            Ok(id) => println!("created {name} with the id {id}"),
-            Err(error) if error.code == ErrorCode::TopicAlreadyExists => println!("{name} exists"),
+            Ok(id) => println!("created topic {name} with id {id}"),
+            Err(error) if error.code == ErrorCode::TopicAlreadyExists => println!("topic {name} already exists"),
             Err(error) => return Err(error.into()),
         }
     }
@@ -24,7 +24,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let groups = client.list_groups(&[], &[]).await?;
     for group in groups.iter().filter(|group| group.protocol_type == "consumer") {
         for (partition, committed) in client.committed_offsets(&group.id).await? {
-            println!("{} is at {} in {partition}", group.id, committed.offset);
+            println!("group {} is at offset {} in {partition}", group.id, committed.offset);
         }
     }
     Ok(())

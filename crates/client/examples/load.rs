@@ -93,7 +93,7 @@ impl Load {
         }
         while let Some(line) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await? {
             let line = line?;
-            let (records, rate) = line.split_once(' ').ok_or("a round is RECORDS RATE")?;
+            let (records, rate) = line.split_once(' ').ok_or("expected RECORDS RATE for each round")?;
             let records = records.parse()?;
             let told = match work {
                 "produce" => self.produce(&producer, records).await?,
@@ -102,7 +102,7 @@ impl Load {
                     self.latency(&producer, &mut arrivals, records, rate.parse()?)
                         .await?
                 }
-                _ => return Err("the work is produce, consume or latency".into()),
+                _ => return Err("WORK must be produce, consume or latency".into()),
             };
             println!("{told}");
         }

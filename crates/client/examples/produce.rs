@@ -25,7 +25,7 @@ async fn main() -> Result<(), ClientError> {
         producer.send_typed("orders", &customer, &order).await?;
     }
     producer.try_flush().await?;
-    println!("{} orders are delivered", producer.metrics().records_sent);
+    println!("{} orders delivered", producer.metrics().records_sent);
     producer.close().await;
     Ok(())
 }

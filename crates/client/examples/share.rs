@@ -29,7 +29,7 @@ async fn main() -> Result<(), ClientError> {
             consumer.acknowledge(&held, verdict)?;
         }
         if let Err(error) = consumer.commit().await {
-            eprintln!("some records will come again: {error}");
+            eprintln!("some records will be redelivered: {error}");
         }
     }
 }

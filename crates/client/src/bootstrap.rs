@@ -16,7 +16,7 @@ pub(crate) fn host_and_port(address: &str, protocol: SecurityProtocol) -> Result
             .all(|it| it.is_ascii_alphanumeric() || "-%._".contains(it));
     if !is_valid {
         return Err(ClientError::refused(format!(
-            "`{address}` is not the address of a broker; expected host:port, such as localhost:9092"
+            "invalid broker address `{address}`: expected host:port, such as localhost:9092"
         )));
     }
     if SecurityProtocol::from_name(scheme).is_some_and(|named| named != protocol) {

@@ -25,13 +25,13 @@ use crate::serdes::Resources;
 /// What to do about a topic that does not exist.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WhenMissing {
-    /// Have the broker make it, where it is set up to, and wait until it is there.
+    /// Create the topic if the broker allows automatic creation, and wait until it exists.
     Create,
-    /// Fail.
+    /// Return an error.
     Fail,
 }
 
-/// A client of one cluster. Cheap to clone; all clones share connections and metadata.
+/// A client for one cluster. Cheap to clone; all clones share connections and metadata.
 #[derive(Clone, Debug)]
 pub struct Client {
     inner: Arc<Inner>,
@@ -112,16 +112,17 @@ struct Inner {
 }
 
 impl Client {
-    /// A client with the default settings, of the cluster that has these brokers: `host:port`, separated by commas.
+    /// Creates a client with the default configuration. `bootstrap_servers` is a comma-separated list of
+    /// `host:port`.
     pub fn of(bootstrap_servers: &str) -> Result<Client, ClientError> {
         Client::new(ClientConfig::default().bootstrap_servers(bootstrap_servers))
     }
 
-    /// A client; reads its certificates and keys now, and connects when it is first used.
+    /// Creates a client. Loads certificates and keys immediately, and connects on first use.
     pub fn new(mut config: ClientConfig) -> Result<Client, ClientError> {
         if config.bootstrap_servers.is_empty() && config.bootstrap_controllers.is_empty() {
             return Err(ClientError::refused(
-                "bootstrap.servers is empty; name at least one broker as host:port",
+                "bootstrap.servers is empty; set at least one broker as host:port",
             ));
         }
         for address in config
@@ -151,21 +152,21 @@ impl Client {
         })
     }
 
-    /// This client with what the formats of keys and values need, such as a schema registry, in place of what it had.
-    /// Producers and consumers that are made of it from now on have them; earlier clones do not.
+    /// Replaces the resources that serializers and deserializers use, such as a schema registry client.
+    /// Producers and consumers created from the returned client use them; earlier clones do not.
     #[must_use]
     pub fn with_resources(mut self, resources: Resources) -> Client {
         self.resources = Arc::new(resources);
         self
     }
 
-    /// What the formats of keys and values are given.
+    /// Returns the resources that serializers and deserializers use.
     pub fn resources(&self) -> &Resources {
         &self.resources
     }
 
-    /// Connects to any broker, or fails within `patience`: for tools, which should not wait for a broker that is not there
-    /// as long as a service would.
+    /// Connects to any broker, or fails after the timeout `patience`. Use it in tools that should fail fast
+    /// when the cluster is unreachable.
     pub async fn connect(&self, patience: Duration) -> Result<(), ClientError> {
         let deadline = Instant::now() + patience;
         let mut backoff = Backoff::new(self.config());
@@ -181,7 +182,7 @@ impl Client {
         }
     }
 
-    /// The settings it was made with.
+    /// Returns the client's configuration.
     pub fn config(&self) -> &ClientConfig {
         &self.inner.config
     }
@@ -191,7 +192,7 @@ impl Client {
         &self.inner.options
     }
 
-    /// What is known of the cluster at present. Empty before the first call that needs it.
+    /// Returns the cached cluster metadata, which is empty until a call first needs it.
     pub fn metadata(&self) -> Arc<Metadata> {
         self.inner.metadata.load_full()
     }
@@ -201,8 +202,8 @@ impl Client {
         self.inner.metadata.load()
     }
 
-    /// The topic of a name, from the cache where that is fresh. With [`WhenMissing::Fail`], the error of a topic that does
-    /// not exist is `UNKNOWN_TOPIC_OR_PARTITION`, at once.
+    /// Returns a topic's metadata, from the cache if that is fresh. With [`WhenMissing::Fail`], fails
+    /// immediately with `UNKNOWN_TOPIC_OR_PARTITION` if the topic does not exist.
     pub async fn topic(&self, name: &str, missing: WhenMissing) -> Result<Arc<Topic>, ClientError> {
         let what = format!("topic `{name}`");
         let found = self
@@ -287,7 +288,7 @@ impl Client {
             let (client, request) = (self.clone(), metadata_request(names, WhenMissing::Fail));
             tokio::spawn(async move {
                 if let Err(error) = client.ask_second_opinion(broker, &request).await {
-                    tracing::debug!(broker, %error, "asking another broker for metadata");
+                    tracing::debug!(broker, %error, "metadata request to another broker failed");
                 }
                 let pause = client.config().retry_backoff_max;
                 drop(client);
@@ -310,7 +311,7 @@ impl Client {
         Ok(())
     }
 
-    /// Asks for all topics. Those that are gone leave the cache.
+    /// Refreshes the metadata of all topics, and evicts deleted topics from the cache.
     pub async fn refresh_all(&self) -> Result<Arc<Metadata>, ClientError> {
         let request = MetadataRequest {
             topics: None,
@@ -334,7 +335,7 @@ impl Client {
             let response = connection.call(request, self.config().request_timeout).await?;
             if response.error_code == ErrorCode::RebootstrapRequired.code() {
                 self.forget_brokers();
-                let reason = "the one that did sent this client back to its bootstrap servers";
+                let reason = "the broker returned REBOOTSTRAP_REQUIRED";
                 return Err(ClientError::Unreachable(reason.into()));
             }
             if let Some(error) = BrokerError::from_code(response.error_code, None) {
@@ -420,7 +421,7 @@ impl Client {
         match &opened {
             Ok(connection) => {
                 if place.is_told {
-                    tracing::warn!("connected to {address} again");
+                    tracing::warn!("reconnected to {address}");
                 }
                 *place = Place {
                     connection: Some(connection.clone()),
@@ -429,7 +430,7 @@ impl Client {
             }
             Err(ClientError::Authentication { .. }) => {}
             Err(error) if place.failed(began, Instant::now()) => {
-                tracing::warn!("{error}; trying again");
+                tracing::warn!("{error}; retrying");
             }
             Err(_) => {}
         }
@@ -454,7 +455,7 @@ impl Client {
             None => {
                 self.refresh_topics(&[""; 0], WhenMissing::Fail).await?;
                 let Some(address) = self.metadata().brokers.get(&id).map(Broker::address) else {
-                    let reason = format!("the cluster does not list broker {id} at present");
+                    let reason = format!("broker {id} is not in the cluster metadata");
                     return Err(ClientError::Unreachable(reason.into()));
                 };
                 self.to_address(&address, usage).await
@@ -666,7 +667,7 @@ impl Client {
                 }
                 Ok(Err(error)) if !error.is_retriable() => return Err(error),
                 Ok(Err(error)) => {
-                    tracing::debug!(what, %error, "trying again");
+                    tracing::debug!(what, %error, "retrying");
                     patience.failed(&error);
                     last = Some(error);
                     if backoff.wait(deadline).await {
@@ -740,7 +741,7 @@ mod tests {
         let error = client(&[free]).unwrap().to_any().await.unwrap_err();
         let text = error.to_string();
         assert!(
-            text.contains(free) && text.contains("is one running there?"),
+            text.contains(free) && text.contains("check the address and that the broker is running"),
             "{text}"
         );
     }

@@ -10,155 +10,164 @@ use crate::secured::SecuritySettings;
 use crate::setting::{FromText, SettingError, settings};
 
 settings! {
-    /// What every client needs.
+    /// The configuration common to all clients.
     pub struct ClientConfig {
-        /// Brokers to ask first, each `host:port`; a prefix such as `PLAINTEXT://` is ignored. Any one that answers is enough.
+        /// The brokers for the initial connection, each as `host:port`. A prefix such as `PLAINTEXT://` is
+        /// ignored. One reachable broker is enough.
         bootstrap_servers: Vec<String> = Vec::new(), "bootstrap.servers";
-        /// Controllers to ask instead of brokers, for administration alone (KIP-919).
+        /// The controllers to connect to instead of brokers, for admin calls only (KIP-919).
         bootstrap_controllers: Vec<String> = Vec::new(), "bootstrap.controllers";
-        /// The name this client shows to brokers.
+        /// The id that the client sends to brokers with each request.
         client_id: String = "gracchus".to_owned(), "client.id";
-        /// Where this client runs, as `broker.rack` names it: a consumer reads from a replica there, where brokers allow it.
+        /// The client's rack, matching `broker.rack`. A consumer fetches from a replica in this rack if the
+        /// brokers allow it.
         client_rack: Option<String> = None, "client.rack";
-        /// How long one request may take.
+        /// The timeout for one request.
         request_timeout: Duration = Duration::from_secs(30), "request.timeout.ms";
-        /// How long a call may take with all its retries.
+        /// The timeout for a call, including all retries.
         default_api_timeout: Duration = Duration::from_secs(60), "default.api.timeout.ms";
-        /// The pause before the first retry; each further one doubles it.
+        /// The backoff before the first retry. It doubles with each further retry.
         retry_backoff: Duration = Duration::from_millis(100), "retry.backoff.ms";
-        /// The longest pause before a retry.
+        /// The maximum backoff before a retry.
         retry_backoff_max: Duration = Duration::from_secs(1), "retry.backoff.max.ms";
-        /// How long a connection may take to be established.
+        /// The timeout for establishing a connection.
         connection_setup_timeout: Duration = Duration::from_secs(10), "socket.connection.setup.timeout.ms";
-        /// A connection without a request for this long is replaced before the next, since a load balancer may have
-        /// dropped it in silence. `None`, as a text 0 or -1, keeps them.
+        /// A connection that has been idle for this long is replaced before its next request, because a load
+        /// balancer may have dropped it. `None`, written as 0 or -1, keeps idle connections.
         connections_max_idle: Option<Duration> = Some(Duration::from_secs(540)), "connections.max.idle.ms";
-        /// How old metadata may become before it is fetched again.
+        /// The maximum age of metadata before it is refreshed.
         metadata_max_age: Duration = Duration::from_secs(300), "metadata.max.age.ms";
-        /// The protocol spoken to brokers.
+        /// The security protocol for connections to brokers.
         security_protocol: SecurityProtocol = SecurityProtocol::Plaintext, "security.protocol";
     }
     and
-    /// What that protocol needs: all that begins with `ssl.` or `sasl.`.
+    /// The TLS and SASL configuration: all `ssl.*` and `sasl.*` keys.
     security: SecuritySettings;
 }
 
 settings! {
-    /// What a producer needs beyond [`ClientConfig`].
+    /// The producer configuration, in addition to [`ClientConfig`].
     pub struct ProducerConfig {
-        /// How many replicas must have a record before it counts as delivered.
+        /// The acknowledgements required before a record counts as delivered.
         acks: Acks = Acks::All, "acks";
-        /// How long a record waits for others to share its batch.
+        /// How long a record waits for more records to fill its batch.
         linger: Duration = Duration::from_millis(5), "linger.ms";
-        /// A batch is sent when its records have this many bytes.
+        /// The batch size in bytes. A batch is sent once it reaches this size.
         batch_size: usize = 16_384, "batch.size";
-        /// The bytes of all records not yet delivered; sending waits when they are used up.
+        /// The total memory for undelivered records, in bytes. Sending waits while it is exhausted.
         buffer_memory: usize = 32 << 20, "buffer.memory";
-        /// The codec of batches.
+        /// The compression codec for batches.
         compression: Codec = Codec::None, "compression.type";
-        /// How hard gzip tries, from 1 to 9; -1 is 6. Lz4 and snappy always work at their fastest.
+        /// The gzip compression level, from 1 to 9; -1 means 6. Lz4 and snappy always use their fastest
+        /// level.
         gzip_level: i32 = -1, "compression.gzip.level";
-        /// How hard zstd tries, from -131072 to 22.
+        /// The zstd compression level, from -131072 to 22.
         zstd_level: i32 = 3, "compression.zstd.level";
-        /// Requests per broker that may wait for their answers.
+        /// The maximum number of unacknowledged requests per broker.
         max_in_flight: usize = 5, "max.in.flight.requests.per.connection";
-        /// Whether each record is written once, however often it had to be sent.
+        /// Whether each record is written exactly once, even if it is retried.
         enable_idempotence: bool = true, "enable.idempotence";
-        /// How long a record may take from `send` to its delivery or failure.
+        /// The maximum time from `send` until a record is delivered or fails.
         delivery_timeout: Duration = Duration::from_secs(120), "delivery.timeout.ms";
-        /// The largest request, and so the largest record.
+        /// The maximum request size in bytes, which also limits the record size.
         max_request_size: usize = 1 << 20, "max.request.size";
-        /// How long `send` may wait for metadata and memory, and a call for transactions for its end.
+        /// How long `send` waits for metadata and buffer memory, and how long a transactional call may take.
         max_block: Duration = Duration::from_secs(60), "max.block.ms";
-        /// How often a batch is sent again after an error that may pass.
+        /// The maximum number of retries of a batch after a retriable error.
         retries: u32 = i32::MAX as u32, "retries";
-        /// The name of a producer over its restarts; with one, records are sent in transactions and in no other way.
+        /// The id that identifies a transactional producer across restarts. If set, records can be sent only
+        /// in transactions.
         transactional_id: Option<String> = None, "transactional.id";
         /// How long a transaction may stay open before its coordinator aborts it.
         transaction_timeout: Duration = Duration::from_secs(60), "transaction.timeout.ms";
-        /// How a key chooses its partition. The name is librdkafka's, the default is Java's.
+        /// The hash that maps a key to a partition. The configuration key is librdkafka's; the default
+        /// matches Java.
         partitioner: KeyHash = KeyHash::Murmur2, "partitioner";
-        /// Whether records with a key are spread like those without.
+        /// Whether to ignore keys when choosing partitions.
         partitioner_ignore_keys: bool = false, "partitioner.ignore.keys";
-        /// Whether partitions where more batches wait get fewer of the records without a key (KIP-794).
+        /// Whether to send fewer records without a key to partitions with more queued batches (KIP-794).
         partitioner_adaptive: bool = true, "partitioner.adaptive.partitioning.enable";
-        /// Whether records without a key go to leaders in `client.rack`, while there are any (KIP-1123).
+        /// Whether to send records without a key to leaders in `client.rack`, if there are any (KIP-1123).
         partitioner_rack_aware: bool = false, "partitioner.rack.aware";
     }
 }
 
 settings! {
-    /// What a consumer needs beyond [`ClientConfig`].
+    /// The consumer configuration, in addition to [`ClientConfig`].
     pub struct ConsumerConfig {
-        /// The group whose members share the work; `None` for a consumer on its own.
+        /// The consumer group id; `None` for a standalone consumer.
         group_id: Option<String> = None, "group.id";
-        /// The name of a static member, which keeps its partitions over a restart.
+        /// The id of a static member, which keeps its partitions across a restart.
         group_instance_id: Option<String> = None, "group.instance.id";
-        /// The group protocol. With `consumer` the broker sets the session timeout and the pause between heartbeats, and
-        /// assigns: those three settings have no effect then.
+        /// The group protocol. With `consumer`, the broker controls the session timeout, the heartbeat
+        /// interval and the assignment, so those three client keys have no effect.
         group_protocol: GroupProtocol = GroupProtocol::Classic, "group.protocol";
-        /// With `group.protocol=consumer`: the broker's assignor, such as `uniform` or `range`; its first when absent.
+        /// The server-side assignor for `group.protocol=consumer`, such as `uniform` or `range`; `None` uses
+        /// the broker's first.
         group_remote_assignor: Option<String> = None, "group.remote.assignor";
-        /// A member that is silent for this long is out of the group.
+        /// The coordinator removes a member that sends no heartbeat for this long.
         session_timeout: Duration = Duration::from_secs(45), "session.timeout.ms";
-        /// The pause between heartbeats.
+        /// The interval between heartbeats.
         heartbeat_interval: Duration = Duration::from_secs(3), "heartbeat.interval.ms";
         /// A member that does not poll for this long leaves the group.
         max_poll_interval: Duration = Duration::from_secs(300), "max.poll.interval.ms";
-        /// How partitions are divided, best first: `range`, `roundrobin`, `sticky`, `cooperative-sticky`, or Java's classes.
+        /// The partition assignors in order of preference: `range`, `roundrobin`, `sticky`,
+        /// `cooperative-sticky`, or their Java class names.
         assignors: Vec<String> = vec!["range".to_owned(), "cooperative-sticky".to_owned()], "partition.assignment.strategy";
-        /// Where to begin when the group has no offset.
+        /// Where to start when the group has no committed offset, or the offset is out of range.
         auto_offset_reset: OffsetReset = OffsetReset::Latest, "auto.offset.reset";
-        /// Whether offsets of returned records are committed by the way.
+        /// Whether the offsets of returned records are committed automatically.
         enable_auto_commit: bool = true, "enable.auto.commit";
-        /// The pause between such commits.
+        /// The interval between automatic commits.
         auto_commit_interval: Duration = Duration::from_secs(5), "auto.commit.interval.ms";
-        /// The broker answers when it has this many bytes.
+        /// The minimum number of bytes that the broker waits for before it responds to a fetch.
         fetch_min_bytes: i32 = 1, "fetch.min.bytes";
-        /// The most bytes of one answer, except for a first batch that is larger.
+        /// The maximum size of a fetch response in bytes. A larger first batch is still returned.
         fetch_max_bytes: i32 = 50 << 20, "fetch.max.bytes";
-        /// The most bytes of one partition in an answer, with the same exception.
+        /// The maximum bytes per partition in a fetch response. A larger first batch is still returned.
         max_partition_fetch_bytes: i32 = 1 << 20, "max.partition.fetch.bytes";
-        /// How long the broker waits for `fetch_min_bytes`.
+        /// The maximum time that the broker waits for `fetch_min_bytes`.
         fetch_max_wait: Duration = Duration::from_millis(500), "fetch.max.wait.ms";
-        /// The most records that one `poll` returns.
+        /// The maximum number of records that one `poll` returns.
         max_poll_records: usize = 500, "max.poll.records";
         /// Whether records of open and aborted transactions are returned.
         isolation_level: IsolationLevel = IsolationLevel::ReadUncommitted, "isolation.level";
-        /// Whether each batch's checksum is compared.
+        /// Whether to verify the CRC of each batch.
         check_crcs: bool = true, "check.crcs";
-        /// A batch that decompresses to more is an error: a few bytes from a stranger may stand for gigabytes. Not Kafka's.
+        /// The maximum decompressed size of a batch in bytes; a larger batch is an error. This protects
+        /// against decompression bombs. Not a Kafka key.
         max_decompressed_bytes: usize = 1 << 30, "max.decompressed.batch.bytes";
-        /// Whether subscribing to a topic that does not exist makes it, where the broker allows that.
+        /// Whether subscribing to a topic that does not exist creates it, if the broker allows that.
         allow_auto_create_topics: bool = true, "allow.auto.create.topics";
     }
 }
 
 settings! {
-    /// What a share consumer needs beyond [`ClientConfig`]. Where it begins and what it sees of transactions are settings
-    /// of its group.
+    /// The share consumer configuration, in addition to [`ClientConfig`]. The start offset and the isolation
+    /// level are group configuration, set on the broker.
     pub struct ShareConsumerConfig {
-        /// The share group.
+        /// The share group id.
         group_id: Option<String> = None, "group.id";
-        /// A member that does not poll for this long leaves the group, until it does.
+        /// A member that does not poll for this long leaves the group, and rejoins at its next poll.
         max_poll_interval: Duration = Duration::from_secs(300), "max.poll.interval.ms";
-        /// Whether a poll accepts the records of the one before.
+        /// Whether a poll implicitly accepts the records of the previous poll.
         acknowledgement_mode: AcknowledgementMode = AcknowledgementMode::Implicit, "share.acknowledgement.mode";
-        /// How `max_poll_records` is meant.
+        /// Whether `max_poll_records` is a strict limit.
         acquire_mode: AcquireMode = AcquireMode::BatchOptimized, "share.acquire.mode";
-        /// How many records a broker is asked for at a time.
+        /// The number of records to request from a broker in one fetch.
         max_poll_records: usize = 500, "max.poll.records";
-        /// The broker answers when it has this many bytes.
+        /// The minimum number of bytes that the broker waits for before it responds to a fetch.
         fetch_min_bytes: i32 = 1, "fetch.min.bytes";
-        /// The most bytes of one answer, except for a first batch that is larger.
+        /// The maximum size of a fetch response in bytes. A larger first batch is still returned.
         fetch_max_bytes: i32 = 50 << 20, "fetch.max.bytes";
-        /// How long the broker waits for `fetch_min_bytes`.
+        /// The maximum time that the broker waits for `fetch_min_bytes`.
         fetch_max_wait: Duration = Duration::from_millis(500), "fetch.max.wait.ms";
-        /// Whether each batch's checksum is compared.
+        /// Whether to verify the CRC of each batch.
         check_crcs: bool = true, "check.crcs";
-        /// A batch that decompresses to more is an error: a few bytes from a stranger may stand for gigabytes. Not Kafka's.
+        /// The maximum decompressed size of a batch in bytes; a larger batch is an error. This protects
+        /// against decompression bombs. Not a Kafka key.
         max_decompressed_bytes: usize = 1 << 30, "max.decompressed.batch.bytes";
-        /// Whether subscribing to a topic that does not exist makes it, where the broker allows that.
+        /// Whether subscribing to a topic that does not exist creates it, if the broker allows that.
         allow_auto_create_topics: bool = true, "allow.auto.create.topics";
     }
 }
@@ -168,8 +177,8 @@ pub(crate) fn decompression_limit(batch: usize) -> DecompressionLimit {
     DecompressionLimit { record: batch, batch }
 }
 
-/// Applies settings by name to several structs: the first that knows a name takes it. Returns the names that none
-/// knows.
+/// Applies key-value pairs to several configurations. Each key goes to the first target that recognizes it.
+/// Returns the keys that no target recognizes.
 pub fn apply_settings<'a>(
     targets: &mut [&mut dyn SettingTarget],
     settings: impl IntoIterator<Item = (&'a str, &'a str)>,
@@ -185,12 +194,12 @@ pub fn apply_settings<'a>(
     Ok(unknown)
 }
 
-/// A struct of settings, as [`apply_settings`] sees it.
+/// A configuration that [`apply_settings`] can update.
 pub trait SettingTarget {
-    /// Whether this struct has a setting of that name.
+    /// Returns whether this configuration has the key.
     fn knows(&self, key: &str) -> bool;
 
-    /// Sets one setting by its name.
+    /// Sets the value of one configuration key.
     fn apply(&mut self, key: &str, value: &str) -> Result<(), SettingError>;
 }
 
@@ -237,54 +246,57 @@ macro_rules! choices {
 }
 
 choices! {
-    /// How many replicas must have a record before it counts as delivered.
+    /// The acknowledgements required before a record counts as delivered.
     Acks, "`all`, `1` or `0`" {
-        /// Every replica in sync.
+        /// Wait for all in-sync replicas.
         All = "all" | "-1";
-        /// The leader.
+        /// Wait for the leader only.
         Leader = "1";
-        /// None: the broker does not even answer.
+        /// Do not wait: the broker sends no response.
         None = "0";
     }
-    /// Which records of transactions are returned.
+    /// Which transactional records a consumer returns.
     IsolationLevel, "`read_uncommitted` or `read_committed`" {
-        /// All.
+        /// All records, including those of open and aborted transactions.
         ReadUncommitted = "read_uncommitted";
-        /// Those of committed transactions.
+        /// Only non-transactional records and those of committed transactions.
         ReadCommitted = "read_committed";
     }
-    /// Who says what becomes of a share consumer's records.
+    /// How a share consumer acknowledges records.
     AcknowledgementMode, "`implicit` or `explicit`" {
-        /// The next poll or commit accepts those of which nothing was said.
+        /// The next poll or commit accepts all records that were not acknowledged.
         Implicit = "implicit";
-        /// The caller, of each one.
+        /// The application must acknowledge each record.
         Explicit = "explicit";
     }
-    /// How many records a share consumer gets (KIP-1206).
+    /// How many records a share consumer acquires in a fetch (KIP-1206).
     AcquireMode, "`batch_optimized` or `record_limit`" {
-        /// As many as it asks for, and the rest of the last batch.
+        /// Up to `max.poll.records`, plus the rest of the last batch.
         BatchOptimized = "batch_optimized";
-        /// No more than it asks for; one broker is asked at a time.
+        /// At most `max.poll.records`. The consumer fetches from one broker at a time.
         RecordLimit = "record_limit";
     }
-    /// How members of a group and its coordinator agree.
+    /// The rebalance protocol of a consumer group.
     GroupProtocol, "`classic` or `consumer`" {
-        /// JoinGroup, SyncGroup, Heartbeat; the leader assigns.
+        /// The classic protocol (`JoinGroup`, `SyncGroup`, `Heartbeat`), in which the group leader assigns
+        /// partitions.
         Classic = "classic";
-        /// KIP-848: the broker assigns, and no member waits for all. From Apache Kafka 4.0 on.
+        /// The protocol of KIP-848, in which the broker assigns partitions and no member waits for all the
+        /// others. Requires Apache Kafka 4.0 or later.
         Consumer = "consumer";
     }
-    /// How a key chooses its partition. Records without one stay with a partition for a batch either way.
+    /// The hash that maps a key to a partition. With either, records without a key stick to one partition per
+    /// batch.
     KeyHash, "`murmur2_random` or `consistent_random`" {
-        /// As in Java and franz-go.
+        /// Murmur2, as in Java and franz-go.
         Murmur2 = "murmur2_random";
-        /// As in librdkafka, for topics that it has filled; an empty key counts as none.
+        /// CRC32, as in librdkafka, for topics that it has written. An empty key counts as no key.
         Crc32 = "consistent_random";
     }
 }
 
 impl Acks {
-    /// The number on the wire.
+    /// Returns the value in the wire protocol.
     pub fn code(self) -> i16 {
         match self {
             Acks::All => -1,
@@ -295,7 +307,7 @@ impl Acks {
 }
 
 impl IsolationLevel {
-    /// The number on the wire.
+    /// Returns the value in the wire protocol.
     pub fn code(self) -> i8 {
         match self {
             IsolationLevel::ReadUncommitted => 0,

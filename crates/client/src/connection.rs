@@ -190,7 +190,7 @@ impl From<RequestError> for ClientError {
             },
             RequestError::UnsupportedApi { address, api } => ClientError::UnsupportedApi { address, api },
             RequestError::Refused { address, code } => ClientError::broker(
-                format!("asking {address} what it serves"),
+                format!("ApiVersions at {address}"),
                 BrokerError::from(code),
             ),
             RequestError::Malformed { api, error } => ClientError::malformed(api, &error),

@@ -10,26 +10,26 @@ use wire::{DecodeError, EncodeError};
 use crate::serdes::{Part, SerdeError};
 use crate::setting::SettingError;
 
-/// An error that a broker answered.
+/// An error that a broker returned.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{}", self.text())]
 pub struct BrokerError {
-    /// The code.
+    /// The error code.
     pub code: ErrorCode,
-    /// What the broker says about it, where the API has room for that.
+    /// The broker's error message, if the API carries one.
     pub message: Option<String>,
 }
 
 impl BrokerError {
-    /// An error from its number on the wire; `None` for "no error". Numbers of later brokers become
-    /// `UNKNOWN_SERVER_ERROR`, and the message keeps the number.
+    /// Converts an error code from the wire protocol; `None` for `NONE`. An unknown code becomes
+    /// `UNKNOWN_SERVER_ERROR`, with the number in the message.
     pub fn from_code(code: i16, message: Option<&str>) -> Option<BrokerError> {
         let (code, message) = match ErrorCode::from_code(code) {
             Some(ErrorCode::None) => return None,
             Some(known) => (known, message.filter(|text| !text.is_empty()).map(str::to_owned)),
             None => (
                 ErrorCode::UnknownServerError,
-                Some(format!("error {code}, which this client does not know")),
+                Some(format!("unknown error code {code}")),
             ),
         };
         Some(BrokerError { code, message })
@@ -62,7 +62,7 @@ impl BrokerError {
         self
     }
 
-    /// Whether it was refused for want of a right.
+    /// Returns whether this is an authorization failure.
     pub fn is_denial(&self) -> bool {
         rights_behind(self.code).is_some()
     }
@@ -80,28 +80,28 @@ impl BrokerError {
 }
 
 /// How a message begins that names the one right which is missing.
-const NEEDS: &str = "not allowed without the right ";
+const NEEDS: &str = "not authorized: needs ";
 
 /// The rights that a refusal may be about, for where the call has not named one.
 fn rights_behind(code: ErrorCode) -> Option<&'static str> {
     Some(match code {
         ErrorCode::TopicAuthorizationFailed => {
-            "on a topic it takes Describe to see it, Read to consume, Write to produce, Create or Delete to do that, \
-             Alter for more partitions, DescribeConfigs or AlterConfigs for its settings"
+            "topic ACLs: Describe to view, Read to consume, Write to produce, Create to create, Delete to \
+             delete, Alter to add partitions, DescribeConfigs or AlterConfigs for configuration"
         }
         ErrorCode::GroupAuthorizationFailed => {
-            "on a group it takes Describe to see it, Read to be a member or to set offsets, Delete to delete it or \
-             offsets, DescribeConfigs or AlterConfigs for its settings"
+            "group ACLs: Describe to view, Read to join or commit offsets, Delete to delete the group or \
+             its offsets, DescribeConfigs or AlterConfigs for configuration"
         }
         ErrorCode::ClusterAuthorizationFailed => {
-            "on the cluster it takes Describe to look, Alter to change, DescribeConfigs or AlterConfigs for settings \
-             and quotas"
+            "cluster ACLs: Describe to view, Alter to change, DescribeConfigs or AlterConfigs for \
+             configuration and quotas"
         }
         ErrorCode::TransactionalIdAuthorizationFailed => {
-            "on a transactional id it takes Describe to see it, Write to use it"
+            "transactional id ACLs: Describe to view, Write to use"
         }
         ErrorCode::DelegationTokenAuthorizationFailed => {
-            "a token for another takes CreateTokens on that user"
+            "creating a token for another user requires CreateTokens on that user"
         }
         _ => return None,
     })
@@ -113,126 +113,124 @@ impl From<ErrorCode> for BrokerError {
     }
 }
 
-/// Why a call failed. Cheap to clone: one failure may be the answer to many records.
+/// The error type of client calls. Cheap to clone, because one failure can apply to many records.
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum ClientError {
-    /// No broker could be connected to.
-    #[error("no broker answers: {0}; is one running there?")]
+    /// No broker is reachable.
+    #[error("no broker is reachable: {0}; check the address and that the broker is running")]
     Unreachable(Arc<str>),
-    /// The connection ended, with requests on it unanswered.
-    #[error("the connection to {address} ended: {reason}")]
+    /// The connection closed with requests in flight.
+    #[error("disconnected from {address}: {reason}")]
     Disconnected {
         /// The broker's address.
         address: Arc<str>,
-        /// Why.
+        /// The cause.
         reason: Arc<str>,
     },
-    /// A login or a certificate was refused, by either side, or the listener wants one. Trying again does not help.
+    /// Either side rejected the credentials or a certificate, or the listener requires authentication. Not
+    /// retriable.
     #[error("authentication with {address} failed: {reason}")]
     Authentication {
         /// The broker's address.
         address: Arc<str>,
-        /// Why.
+        /// The cause.
         reason: Arc<str>,
     },
-    /// An answer, or what was waited for, did not come in time.
-    #[error("{what} took longer than {} ms", .after.as_millis())]
+    /// A request or operation timed out.
+    #[error("{what} timed out after {} ms", .after.as_millis())]
     TimedOut {
-        /// What was waited for.
+        /// The operation that timed out.
         what: Arc<str>,
-        /// How long.
+        /// The timeout.
         after: Duration,
     },
-    /// Broker and client have no version of an API in common.
-    #[error("the broker at {address} does not serve {api} at a version this client speaks")]
+    /// The broker and the client support no common version of an API.
+    #[error("the broker at {address} supports no version of {api} that this client supports")]
     UnsupportedApi {
         /// The broker's address.
         address: Arc<str>,
         /// The API's name.
         api: &'static str,
     },
-    /// A broker refused.
+    /// A broker returned an error.
     #[error("{what}: {error}")]
     Broker {
-        /// What was asked for.
+        /// The operation that failed.
         what: Arc<str>,
-        /// The answer.
+        /// The broker's error.
         error: BrokerError,
     },
-    /// An answer that is not what the protocol says.
-    #[error("{api} answered what cannot be read: {reason}")]
+    /// A response violates the protocol.
+    #[error("malformed {api} response: {reason}")]
     Malformed {
         /// The API's name.
         api: &'static str,
-        /// What is wrong.
+        /// The cause.
         reason: Arc<str>,
     },
-    /// A request that has no form on the wire.
-    #[error("{api} cannot be sent: {error}")]
+    /// A request cannot be encoded.
+    #[error("cannot encode the {api} request: {error}")]
     Unencodable {
         /// The API's name.
         api: &'static str,
-        /// What is wrong.
+        /// The cause.
         error: EncodeError,
     },
-    /// A record that no request can hold.
-    #[error("a record of {bytes} bytes does not fit in a request of {limit} bytes; raise max.request.size")]
+    /// A record exceeds `max.request.size`.
+    #[error("a record of {bytes} bytes exceeds the request limit of {limit} bytes; increase max.request.size")]
     RecordTooLarge {
-        /// The record's size.
+        /// The record size in bytes.
         bytes: usize,
-        /// The largest request.
+        /// The maximum request size in bytes.
         limit: usize,
     },
-    /// A key or a value that has no bytes. Its record was not taken.
-    #[error("the {part} of a record for `{topic}` cannot be written: {cause}")]
+    /// A key or value cannot be serialized. The record was not sent.
+    #[error("cannot serialize the {part} of a record for topic `{topic}`: {cause}")]
     Unwritable {
         /// The topic.
         topic: Arc<str>,
-        /// Which of the two.
+        /// Whether the key or the value failed.
         part: Part,
-        /// Why.
+        /// The cause.
         cause: Arc<SerdeError>,
     },
-    /// A key or a value that could not be read as the type that was asked for.
-    #[error(
-        "the {part} at offset {offset} of partition {} of `{}` cannot be read: {cause}",
-        .partition.partition,
-        .partition.topic
-    )]
+    /// A key or value cannot be deserialized as the requested type.
+    #[error("cannot deserialize the {part} at offset {offset} of {partition}: {cause}")]
     Unreadable {
         /// The record's partition.
         partition: TopicPartition,
-        /// Its offset.
+        /// The record's offset.
         offset: i64,
-        /// Which of the two.
+        /// Whether the key or the value failed.
         part: Part,
-        /// Why.
+        /// The cause.
         cause: Arc<SerdeError>,
     },
-    /// Records that a consumer has read are no longer in the log, as after an unclean election. Told only where
-    /// `auto.offset.reset` is `none`; any other consumer goes back by itself.
+    /// The log was truncated below the consumer's position, for example after an unclean leader election.
+    /// Returned only if `auto.offset.reset` is `none`; otherwise the consumer seeks back automatically.
     #[error(
-        "{partition} was read up to offset {position}, but its leader has lost the records from {diverges_at} on; seek to {diverges_at} to read what it has there now"
+        "log truncation detected in {partition}: the position is {position}, but the leader's log diverges \
+         at offset {diverges_at}; seek to {diverges_at} to continue"
     )]
     LogTruncated {
         /// The partition.
         partition: TopicPartition,
-        /// Where the consumer is.
+        /// The consumer's position.
         position: i64,
         /// The first offset at which the log is known to differ from what was read.
         diverges_at: i64,
     },
-    /// A setting that cannot be taken.
+    /// The configuration is invalid.
     #[error(transparent)]
     Setting(#[from] SettingError),
-    /// A call that cannot succeed as things are: the text says what would be right.
+    /// The call is invalid in the current state or with these arguments. The message says how to fix it.
     #[error("{0}")]
     Refused(Arc<str>),
-    /// The transaction cannot be committed, for this reason.
-    #[error("{0}; abort the transaction, then begin the next")]
+    /// The transaction failed with this cause, and must be aborted.
+    #[error("{0}; abort the transaction, then begin a new one")]
     MustAbort(Arc<ClientError>),
-    /// The transactional producer can do nothing more, for this reason.
-    #[error("{0}; this producer cannot go on, make a new one")]
+    /// The transactional producer failed with this cause, and cannot be used again.
+    #[error("{0}; this error is fatal, create a new producer")]
     Fatal(Arc<ClientError>),
     /// The producer or consumer was closed.
     #[error("already closed")]
@@ -259,7 +257,7 @@ impl ClientError {
         ClientError::Refused(text.as_ref().into())
     }
 
-    /// The broker's code, where it was a broker that refused.
+    /// Returns the error code, if a broker returned the error.
     pub fn code(&self) -> Option<ErrorCode> {
         match self {
             ClientError::Broker { error, .. } => Some(error.code),
@@ -276,20 +274,22 @@ impl ClientError {
         }
     }
 
-    /// Whether the transaction has failed, and the producer can go on after
+    /// Returns whether the transaction has failed and the producer can continue after
     /// [`abort_transaction`](crate::Producer::abort_transaction).
     pub fn requires_abort(&self) -> bool {
         matches!(self, ClientError::MustAbort(_))
     }
 
-    /// Whether the transactional producer can do nothing more. A new one with its id ends the transaction it left.
+    /// Returns whether the transactional producer is unusable. A new producer with the same id completes or
+    /// aborts the transaction that it left open.
     pub fn is_fatal(&self) -> bool {
         matches!(self, ClientError::Fatal(_))
     }
 
-    /// Whether the work has passed to somebody else: another producer has the transactional id, the coordinator took it
-    /// away when a transaction timed out, or the group no longer knows the member. In a transaction such an error also
-    /// [is fatal](ClientError::is_fatal) or [requires an abort](ClientError::requires_abort).
+    /// Returns whether this producer or member was fenced: another producer uses the transactional id, the
+    /// coordinator bumped the epoch after a transaction timeout, or the member is no longer in its group. In
+    /// a transaction, such an error also [is fatal](ClientError::is_fatal) or
+    /// [requires an abort](ClientError::requires_abort).
     pub fn is_fenced(&self) -> bool {
         matches!(
             self.code(),
@@ -306,7 +306,7 @@ impl ClientError {
         )
     }
 
-    /// Whether the same call may succeed a little later.
+    /// Returns whether retrying the call may succeed.
     pub fn is_retriable(&self) -> bool {
         match self {
             ClientError::Unreachable(_) | ClientError::Disconnected { .. } | ClientError::TimedOut { .. } => {
@@ -325,9 +325,9 @@ impl ClientError {
 pub(crate) fn without_leader() -> ClientError {
     let error = BrokerError {
         code: ErrorCode::LeaderNotAvailable,
-        message: Some("no broker leads it at present".to_owned()),
+        message: Some("the partition has no leader".to_owned()),
     };
-    ClientError::broker("finding its leader", error)
+    ClientError::broker("finding the partition leader", error)
 }
 
 #[cfg(test)]
@@ -353,7 +353,7 @@ mod tests {
         let named = denied.needing(Operation::Write, Resource::topic("t"));
         assert_eq!(
             named.to_string(),
-            "not allowed without the right Write on topic `t` (TOPIC_AUTHORIZATION_FAILED)"
+            "not authorized: needs Write on topic `t` (TOPIC_AUTHORIZATION_FAILED)"
         );
         assert!(named.is_denial() && !ClientError::broker("producing", named).is_retriable());
     }

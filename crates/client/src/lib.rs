@@ -1,4 +1,4 @@
-//! Producer, consumer, share consumer and admin for Kafka brokers. It knows the wire, and never looks into a broker.
+//! A Kafka producer, consumer, share consumer and admin client. It uses only the Kafka wire protocol.
 //!
 #![doc = include_str!("../README.md")]
 

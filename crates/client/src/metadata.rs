@@ -17,18 +17,18 @@ pub(crate) const LAG_MAX: Duration = Duration::from_secs(60);
 /// A broker.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broker {
-    /// Its id.
+    /// The broker id.
     pub id: i32,
-    /// The host clients reach it at.
+    /// The advertised host.
     pub host: String,
-    /// The port clients reach it at.
+    /// The advertised port.
     pub port: i32,
-    /// Its rack.
+    /// The rack, if configured.
     pub rack: Option<String>,
 }
 
 impl Broker {
-    /// `host:port`, an IPv6 address in brackets.
+    /// Returns the address as `host:port`, with an IPv6 address in brackets.
     pub fn address(&self) -> String {
         if self.host.contains(':') {
             format!("[{}]:{}", self.host, self.port)
@@ -38,36 +38,36 @@ impl Broker {
     }
 }
 
-/// A partition, and who leads it.
+/// The metadata of a partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Partition {
-    /// Its index.
+    /// The partition index.
     pub index: i32,
-    /// The leader; `None` while there is none.
+    /// The leader's broker id; `None` if the partition has no leader.
     pub leader: Option<i32>,
-    /// The leader's epoch; -1 when the broker does not tell.
+    /// The leader epoch; -1 if the broker does not report it.
     pub leader_epoch: i32,
-    /// The brokers that should have a copy.
+    /// The broker ids of the replicas.
     pub replicas: Vec<i32>,
-    /// Those whose copy is up to date.
+    /// The in-sync replicas.
     pub isr: Vec<i32>,
 }
 
-/// A topic.
+/// The metadata of a topic.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Topic {
-    /// Its name.
+    /// The topic name.
     pub name: Arc<str>,
-    /// Its id; zero when the broker does not tell.
+    /// The topic id; zero if the broker does not report it.
     pub id: Uuid,
-    /// Whether it is one of the broker's own.
+    /// Whether the topic is internal.
     pub is_internal: bool,
-    /// Its partitions, by ascending index.
+    /// The partitions, sorted by index.
     pub partitions: Vec<Partition>,
 }
 
 impl Topic {
-    /// The partition of an index.
+    /// Returns the partition with this index.
     pub fn partition(&self, index: i32) -> Option<&Partition> {
         let place = self
             .partitions
@@ -94,12 +94,12 @@ pub(crate) struct Entry {
     contradicted: Option<Instant>,
 }
 
-/// The cluster as last heard of.
+/// A snapshot of the cached cluster metadata.
 #[derive(Clone, Debug, Default)]
 pub struct Metadata {
     /// The cluster's id.
     pub cluster_id: Option<String>,
-    /// A broker that takes administrative requests.
+    /// The id of a broker that accepts admin requests.
     pub controller: Option<i32>,
     /// The brokers by id.
     pub brokers: BTreeMap<i32, Broker>,
@@ -107,17 +107,17 @@ pub struct Metadata {
 }
 
 impl Metadata {
-    /// A topic that is known to exist.
+    /// Returns a topic, if it is in the cache.
     pub fn topic(&self, name: &str) -> Option<&Arc<Topic>> {
         self.topics.get(name)?.topic.as_ref().ok()
     }
 
-    /// The topics known to exist.
+    /// Returns the cached topics.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<Topic>> {
         self.topics.values().filter_map(|entry| entry.topic.as_ref().ok())
     }
 
-    /// The leader of a partition.
+    /// Returns the broker id of a partition's leader.
     pub fn leader(&self, topic: &str, partition: i32) -> Option<i32> {
         self.topic(topic)?.partition(partition)?.leader
     }

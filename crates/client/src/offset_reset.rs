@@ -4,16 +4,17 @@ use std::time::Duration;
 
 use crate::setting::FromText;
 
-/// Where to begin when there is no offset to go on from.
+/// Where to start consuming when there is no valid offset: `auto.offset.reset`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetReset {
-    /// At the first record.
+    /// Start at the earliest offset.
     Earliest,
-    /// After the last record.
+    /// Start at the latest offset.
     Latest,
-    /// At the first record that is no older than this, or after the last one: `by_duration:P1DT12H`.
+    /// Start at the first record that is no older than this duration, or at the latest offset if there is
+    /// none. Written as `by_duration:P1DT12H`.
     ByDuration(Duration),
-    /// Nowhere: `poll` fails.
+    /// Do not reset: `poll` returns an error.
     None,
 }
 

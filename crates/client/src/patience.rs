@@ -74,7 +74,7 @@ impl Patience {
     pub(crate) fn succeeded(&self) {
         if self.is_told && !self.is_told_elsewhere() {
             tracing::warn!(
-                "going on after {} s: {}",
+                "recovered after {} s: {}",
                 self.began.elapsed().as_secs(),
                 self.what
             );
@@ -90,7 +90,7 @@ impl Patience {
             // What was asked for stands there already.
             Some(ClientError::Broker { error, .. }) => error.to_string(),
             Some(error) => error.to_string(),
-            None => "no answer yet".to_owned(),
+            None => "no response yet".to_owned(),
         };
         tracing::warn!("still waiting: {}: {reason}", self.what);
     }

@@ -8,8 +8,8 @@ use crate::client::{Client, Use, WhenMissing};
 use crate::error::ClientError;
 
 impl Client {
-    /// Sends a request to a broker at the best common version up to `version_max`. Each `line` is a connection of its own,
-    /// so that a request which waits at the broker holds up only those of its line.
+    /// Sends a request to a broker, at the highest common version up to `version_max`. Each `line` is a
+    /// separate connection, so a request that waits on the broker delays only requests with the same `line`.
     pub async fn ask_broker<R: Request>(
         &self,
         broker: i32,
@@ -24,7 +24,8 @@ impl Client {
             .await
     }
 
-    /// Asks once who leads the partitions of these topics; [`Client::metadata`] has the answer.
+    /// Refreshes the partition leaders of these topics, without retrying. Read the result with
+    /// [`Client::metadata`].
     pub async fn refresh_leaders(&self, topics: &[Arc<str>]) -> Result<(), ClientError> {
         self.look_for_leaders(topics, WhenMissing::Fail).await
     }

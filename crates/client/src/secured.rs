@@ -9,7 +9,7 @@ use transport::{Security, jvm, keys};
 
 use crate::setting::{FromText, SettingError};
 
-/// The `ssl.*` and `sasl.*` settings of a client, as they were given. `Debug` shows their names alone.
+/// A client's `ssl.*` and `sasl.*` configuration, as given. `Debug` shows only the keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SecuritySettings(BTreeMap<String, Secret>);
 
@@ -34,7 +34,7 @@ impl SecuritySettings {
             && let Some(variable) = jvm::checks_revocation(&|name| std::env::var(name).ok())
         {
             tracing::warn!(
-                "revocation is not checked, although {variable} asks for it; set ssl.crl.location"
+                "certificate revocation is not checked, although {variable} enables it; set ssl.crl.location"
             );
         }
         Ok(Security::read(protocol, &value)?)

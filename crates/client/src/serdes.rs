@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Wake, Waker};
 
 use bytes::Bytes;
 
-/// The key of a record, or its value.
+/// The part of a record that is serialized or deserialized.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Part {
     /// The key.
@@ -29,12 +29,13 @@ impl fmt::Display for Part {
     }
 }
 
-/// What formats need beside the bytes, one of each type: the client of a schema registry, for one. Cheap to clone.
+/// Shared objects for serializers and deserializers, such as a schema registry client. Holds one of each
+/// type. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Resources(Vec<Arc<dyn Any + Send + Sync>>);
 
 impl Resources {
-    /// These and one more, which replaces another of its type.
+    /// Adds a resource, replacing any other of the same type.
     #[must_use]
     pub fn with<T: Any + Send + Sync>(mut self, resource: T) -> Resources {
         self.0.retain(|other| !other.is::<T>());
@@ -42,7 +43,7 @@ impl Resources {
         self
     }
 
-    /// The one of a type.
+    /// Returns the resource of type `T`, if any.
     pub fn get<T: Any>(&self) -> Option<&T> {
         self.0.iter().find_map(|resource| resource.downcast_ref())
     }
@@ -54,45 +55,46 @@ impl fmt::Debug for Resources {
     }
 }
 
-/// Where bytes go to, or come from.
+/// The context in which a key or value is serialized or deserialized.
 #[derive(Clone, Copy, Debug)]
 pub struct SerdeContext<'a> {
     /// The topic.
     pub topic: &'a str,
     /// The part of the record.
     pub part: Part,
-    /// What formats may need.
+    /// The shared objects that the format may need.
     pub resources: &'a Resources,
 }
 
-/// What an [`Encode`] wrote.
+/// The result of [`Encode::encode`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Encoded {
-    /// Bytes, if only none.
+    /// Bytes were written, possibly zero of them.
     Present,
-    /// Nothing: the key or the value is null.
+    /// The key or value is null.
     Null,
 }
 
-/// Why a key or a value has no bytes, or bytes are not of a type.
+/// An error in serializing or deserializing a key or value.
 #[derive(Debug, thiserror::Error)]
 pub enum SerdeError {
-    /// It is null, and the type has no such value.
-    #[error("it is null; read it as an `Option` to take that")]
+    /// The data is null, and the type cannot represent null.
+    #[error("unexpected null; use an `Option` to accept it")]
     Null,
-    /// It does not fit the format. The same input fails again.
+    /// The data is invalid for the format. The same input will fail again.
     #[error("{0}")]
     Invalid(String),
-    /// What the format needs cannot be had at present, through no fault of the input: a registry does not answer.
+    /// A resource that the format needs is temporarily unavailable, such as an unreachable schema registry.
+    /// The input is not at fault.
     #[error("{0}")]
     Unavailable(String),
-    /// What the format needs is being fetched: wait for that, then try again.
-    #[error("what its format needs is still being fetched")]
+    /// A resource that the format needs is being fetched. Await the [`Wait`], then retry.
+    #[error("the schema or another resource is still being fetched")]
     Waiting(Wait),
 }
 
 impl SerdeError {
-    /// [`SerdeError::Invalid`] with the words of another error.
+    /// Creates a [`SerdeError::Invalid`] from another error's message.
     pub fn invalid(error: impl fmt::Display) -> SerdeError {
         SerdeError::Invalid(error.to_string())
     }
@@ -100,16 +102,17 @@ impl SerdeError {
 
 type Fetching = Pin<Box<dyn Future<Output = Result<(), SerdeError>> + Send + Sync>>;
 
-/// The end of something that goes on elsewhere. It needs no runtime, and may be dropped.
+/// A future that completes when a background operation does. It needs no runtime, and can be dropped.
 pub struct Wait(Fetching);
 
 impl Wait {
-    /// Waits by a future that needs no runtime, such as the receiver of a channel, and that ends in bounded time.
+    /// Wraps a future, such as a channel receiver. The future must need no runtime and must complete in
+    /// bounded time.
     pub fn on(future: impl Future<Output = Result<(), SerdeError>> + Send + Sync + 'static) -> Wait {
         Wait(Box::pin(future))
     }
 
-    /// Waits with the whole thread.
+    /// Blocks the current thread until the operation completes.
     pub fn block(mut self) -> Result<(), SerdeError> {
         struct Unpark(std::thread::Thread);
         impl Wake for Unpark {
@@ -143,19 +146,20 @@ impl fmt::Debug for Wait {
     }
 }
 
-/// What can be the key or the value of a record that is written.
+/// A type that can be serialized as a record's key or value.
 pub trait Encode {
-    /// Appends its bytes. After an error or [`Encoded::Null`], the caller takes back what was appended.
+    /// Appends the serialized bytes to `out`. After an error or [`Encoded::Null`], the caller discards
+    /// anything appended.
     fn encode(&self, context: &SerdeContext<'_>, out: &mut Vec<u8>) -> Result<Encoded, SerdeError>;
 }
 
-/// What can be the key or the value of a record that is read.
+/// A type that can be deserialized from a record's key or value.
 pub trait Decode: Sized {
-    /// Reads all of the bytes; `None` is null.
+    /// Deserializes all of `bytes`. `None` is null.
     fn decode(context: &SerdeContext<'_>, bytes: Option<&[u8]>) -> Result<Self, SerdeError>;
 }
 
-/// What can be written and read again.
+/// A type that can be both serialized and deserialized.
 pub trait Serde: Encode + Decode {}
 
 impl<T: Encode + Decode> Serde for T {}
@@ -248,7 +252,7 @@ big_endian!(i8, i16, i32, i64, u8, u16, u32, u64, f32, f64);
 #[inline]
 fn exactly<const N: usize>(name: &str, bytes: Option<&[u8]>) -> Result<[u8; N], SerdeError> {
     let bytes = bytes.ok_or(SerdeError::Null)?;
-    let wrong = |_| SerdeError::Invalid(format!("it has {} bytes, and a `{name}` has {N}", bytes.len()));
+    let wrong = |_| SerdeError::Invalid(format!("got {} bytes, expected {N} for `{name}`", bytes.len()));
     bytes.try_into().map_err(wrong)
 }
 
@@ -263,13 +267,13 @@ impl Decode for bool {
         match exactly("bool", bytes)? {
             [byte @ (0 | 1)] => Ok(byte == 1),
             [byte] => Err(SerdeError::Invalid(format!(
-                "it is {byte}, and a `bool` is 0 or 1"
+                "got {byte}, expected 0 or 1 for `bool`"
             ))),
         }
     }
 }
 
-/// Anything of serde's as plain JSON, without a schema.
+/// A wrapper that encodes any serde type as plain JSON, without a schema.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Json<T>(pub T);
 

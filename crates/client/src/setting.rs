@@ -3,23 +3,23 @@
 
 use std::time::Duration;
 
-/// A setting that cannot be taken.
+/// The configuration is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SettingError {
-    /// No setting of this client has the name.
-    #[error("unknown setting `{0}`")]
+    /// The configuration key is unknown.
+    #[error("unknown configuration key `{0}`")]
     Unknown(String),
-    /// The value does not fit the setting.
-    #[error("`{value}` cannot be the value of `{key}`: expected {expected}")]
+    /// The value is invalid for the key.
+    #[error("invalid value `{value}` for `{key}`: expected {expected}")]
     Value {
-        /// The setting's name.
+        /// The configuration key.
         key: String,
-        /// What was given.
+        /// The given value.
         value: String,
-        /// What would be right.
+        /// A description of the valid values.
         expected: &'static str,
     },
-    /// One of `ssl.*` or `sasl.*` cannot be used, or a file that it names.
+    /// An `ssl.*` or `sasl.*` value, or a file that it refers to, is invalid.
     #[error(transparent)]
     Security(#[from] transport::SettingError),
 }
@@ -45,15 +45,15 @@ macro_rules! from_text_by_parse {
 }
 
 from_text_by_parse! {
-    i32: "a number";
-    u32: "a number of at least 0";
-    usize: "a number of at least 0";
+    i32: "an integer";
+    u32: "a non-negative integer";
+    usize: "a non-negative integer";
     bool: "`true` or `false`";
-    String: "a text";
+    String: "a string";
 }
 
 impl FromText for Option<String> {
-    const EXPECTED: &'static str = "a text";
+    const EXPECTED: &'static str = "a string";
 
     fn from_text(text: &str) -> Option<Self> {
         Some((!text.is_empty()).then(|| text.to_owned()))
@@ -80,7 +80,7 @@ impl FromText for Option<Duration> {
 }
 
 impl FromText for Vec<String> {
-    const EXPECTED: &'static str = "a list separated by commas";
+    const EXPECTED: &'static str = "a comma-separated list";
 
     fn from_text(text: &str) -> Option<Self> {
         let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
@@ -88,9 +88,10 @@ impl FromText for Vec<String> {
     }
 }
 
-/// What the builder of a setting of type `T` takes: a `T`, and a `&str` for texts and lists of them.
+/// An argument for a configuration builder method of type `T`: a `T`, or a `&str` for strings and lists of
+/// strings.
 pub trait IntoSetting<T> {
-    /// The value.
+    /// Converts the argument to the configuration value.
     fn into_setting(self) -> T;
 }
 
@@ -146,11 +147,11 @@ macro_rules! settings {
         }
 
         impl $name {
-            /// The names of these settings, as Kafka spells them.
+            /// The keys of this configuration, with Kafka's names.
             pub const KEYS: &'static [&'static str] = &[$($key),*];
 
             $(
-                #[doc = concat!("These settings with another `", $key, "`.")]
+                #[doc = concat!("Sets `", $key, "`.")]
                 #[must_use]
                 pub fn $field(mut self, value: impl $crate::setting::IntoSetting<$type>) -> Self {
                     self.$field = value.into_setting();
@@ -158,7 +159,8 @@ macro_rules! settings {
                 }
             )*
 
-            /// These settings with one changed, by Kafka's name for it and as a properties file has its value.
+            /// Returns this configuration with one key set. The key and value are written as in a Kafka
+            /// properties file.
             pub fn with(mut self, key: &str, value: &str) -> Result<Self, $crate::setting::SettingError> {
                 self.set(key, value).map(|()| self)
             }
@@ -167,7 +169,7 @@ macro_rules! settings {
                 Self::KEYS.contains(&key) $(|| <$family_type>::knows(key))?
             }
 
-            /// Sets one setting by its name.
+            /// Sets the value of one configuration key.
             pub fn set(&mut self, key: &str, value: &str) -> Result<(), $crate::setting::SettingError> {
                 use $crate::setting::{FromText, SettingError};
                 match key {

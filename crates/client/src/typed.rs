@@ -19,25 +19,26 @@ thread_local! {
     static SCRATCH: Cell<Vec<u8>> = const { Cell::new(Vec::new()) };
 }
 
-/// A record to send whose key and value are types, borrowed.
+/// A record to send, with a borrowed key and value that implement [`Encode`].
 #[derive(Debug)]
 pub struct TypedRecord<'a, K: ?Sized, V: ?Sized> {
     /// The topic.
     pub topic: &'a str,
-    /// The partition; chosen by the bytes of the key, or else for even load, when absent.
+    /// The partition. If `None`, the producer chooses by the serialized key, or balances the load if there is
+    /// no key.
     pub partition: Option<i32>,
-    /// Milliseconds since 1970; the present when absent.
+    /// The timestamp in milliseconds since the Unix epoch; `None` uses the current time.
     pub timestamp: Option<i64>,
     /// The key; `&()` for none.
     pub key: &'a K,
-    /// The value; `&()` or `&None` deletes the key in a compacted topic.
+    /// The value. `&()` or `&None` is a tombstone, which deletes the key in a compacted topic.
     pub value: &'a V,
     /// The headers, in order.
     pub headers: &'a [HeaderRef<'a>],
 }
 
 impl<'a, K: ?Sized, V: ?Sized> TypedRecord<'a, K, V> {
-    /// A record without partition, timestamp and headers.
+    /// Creates a record with no partition, timestamp or headers.
     pub fn new(topic: &'a str, key: &'a K, value: &'a V) -> Self {
         TypedRecord {
             topic,
@@ -51,11 +52,12 @@ impl<'a, K: ?Sized, V: ?Sized> TypedRecord<'a, K, V> {
 }
 
 impl Producer {
-    /// [`Producer::send`] for a key and a value that say their bytes; `&()` is null. Allocates nothing but batches, and
-    /// what the format does.
+    /// Like [`Producer::send`], but serializes the key and value. `&()` is null. Allocates only batches and
+    /// whatever the format allocates.
     ///
-    /// A format that needs a registry waits for it, `max.block.ms` at most, the first time it meets a topic. What has no
-    /// bytes is [`ClientError::Unwritable`]. When this fails or is dropped, the record is not taken.
+    /// A format that uses a schema registry waits up to `max.block.ms` for it on the first record for a
+    /// topic. A serialization failure is [`ClientError::Unwritable`]. If this fails or is dropped, the record
+    /// is not sent.
     pub async fn send_typed<K, V>(&self, topic: &str, key: &K, value: &V) -> Result<Sent, ClientError>
     where
         K: Encode + ?Sized,
@@ -64,7 +66,7 @@ impl Producer {
         self.send_typed_record(&TypedRecord::new(topic, key, value)).await
     }
 
-    /// [`Producer::send_typed`] with a partition, a timestamp or headers.
+    /// Like [`Producer::send_typed`], with a partition, timestamp or headers.
     pub async fn send_typed_record<K, V>(&self, record: &TypedRecord<'_, K, V>) -> Result<Sent, ClientError>
     where
         K: Encode + ?Sized,
@@ -125,7 +127,7 @@ impl Producer {
                 Ok(Err(cause)) => break cause,
                 Err(_) => {
                     break SerdeError::Unavailable(format!(
-                        "what its format needs did not come within max.block.ms, {} ms",
+                        "timed out after {} ms (max.block.ms) waiting for the schema or another resource",
                         max_block.as_millis()
                     ));
                 }
@@ -140,14 +142,14 @@ impl Producer {
 }
 
 impl ConsumerRecord {
-    /// The key as a type whose format needs nothing but the bytes; for others there is [`Consumer::decode`]. Fails with
-    /// [`ClientError::Unreadable`].
+    /// Deserializes the key, for a format that needs no resources; otherwise use [`Consumer::decode`]. Fails
+    /// with [`ClientError::Unreadable`].
     pub fn key_as<T: Decode>(&self) -> Result<T, ClientError> {
         let read = self.read_part(Part::Key, &Resources::default());
         read.map_err(|cause| self.unreadable(Part::Key, cause))
     }
 
-    /// The value, as [`ConsumerRecord::key_as`] gives the key. Ask for an `Option` where it may be null.
+    /// Deserializes the value, like [`ConsumerRecord::key_as`]. Use an `Option` if it can be null.
     pub fn value_as<T: Decode>(&self) -> Result<T, ClientError> {
         let read = self.read_part(Part::Value, &Resources::default());
         read.map_err(|cause| self.unreadable(Part::Value, cause))
@@ -180,11 +182,12 @@ impl ConsumerRecord {
 }
 
 impl Client {
-    /// The key and the value of a record as types, with this client's resources. Waits where a format has to ask a
-    /// registry, as long as that one's settings allow.
+    /// Deserializes a record's key and value with this client's resources. If a format queries a schema
+    /// registry, waits up to the registry client's timeout.
     ///
-    /// Fails with [`ClientError::Unreadable`], which is retriable where the registry is at fault. The record is only
-    /// borrowed: after a failure, or when this is dropped, it can be tried again, read as another type, or put aside.
+    /// Fails with [`ClientError::Unreadable`], which is retriable if the registry is at fault. The record is
+    /// only borrowed, so after a failure or cancellation you can retry it, decode it as another type, or set
+    /// it aside.
     pub async fn decode<K: Decode, V: Decode>(&self, record: &ConsumerRecord) -> Result<(K, V), ClientError> {
         let key = self.decode_part(record, Part::Key).await?;
         Ok((key, self.decode_part(record, Part::Value).await?))
@@ -203,8 +206,8 @@ impl Client {
 }
 
 impl Consumer {
-    /// [`Client::decode`] by this consumer's client. The position is past a record once a poll has given it out, whether
-    /// or not it can be decoded: to stop at one, seek to its offset before the next commit.
+    /// Calls [`Client::decode`] on this consumer's client. A poll advances the position past a record whether
+    /// or not it can be decoded. To stop at a record, seek to its offset before the next commit.
     pub fn decode<K: Decode, V: Decode>(
         &self,
         record: &ConsumerRecord,

@@ -34,7 +34,8 @@ pub(crate) async fn tls(address: &str) -> Option<ClientError> {
     (first == ALERT).then(|| ClientError::Authentication {
         address: address.into(),
         reason:
-            "the listener speaks TLS; set security.protocol to SSL or SASL_SSL, and ssl.truststore.location"
+            "the listener requires TLS; set security.protocol to SSL or SASL_SSL, and \
+             ssl.truststore.location"
                 .into(),
     })
 }
@@ -62,7 +63,8 @@ pub(crate) async fn login(address: &str, options: &OpenOptions) -> Option<Client
         .map(|name| name.escape_debug().to_string())
         .collect();
     let reason = format!(
-        "the listener wants a login; set security.protocol to {protocol}, sasl.mechanism to {}, and sasl.jaas.config",
+        "the listener requires SASL authentication; set security.protocol to {protocol}, sasl.mechanism to \
+         {}, and sasl.jaas.config",
         mechanisms.join(" or ")
     );
     Some(ClientError::Authentication {

@@ -75,17 +75,17 @@ pub(crate) async fn call(client: &Client, name: &str, asked: &Value) -> Answer {
 
 pub(crate) fn text(value: &Value) -> Result<String, Failure> {
     let text = value.as_str().map(str::to_owned);
-    text.ok_or_else(|| Failure::invalid(format!("a str is expected, not {value}")))
+    text.ok_or_else(|| Failure::invalid(format!("expected a str, got {value}")))
 }
 
 pub(crate) fn number<T: TryFrom<i64>>(value: &Value) -> Result<T, Failure> {
     let number = value.as_i64().and_then(|number| T::try_from(number).ok());
-    number.ok_or_else(|| Failure::invalid(format!("{value} is no int in the range that is expected")))
+    number.ok_or_else(|| Failure::invalid(format!("expected an int within the valid range, got {value}")))
 }
 
 pub(crate) fn each<T>(list: &Value, read: impl Fn(&Value) -> Result<T, Failure>) -> Result<Vec<T>, Failure> {
     let items = list.as_array();
-    let items = items.ok_or_else(|| Failure::invalid(format!("a list is expected, not {list}")))?;
+    let items = items.ok_or_else(|| Failure::invalid(format!("expected a list, got {list}")))?;
     items.iter().map(read).collect()
 }
 
@@ -217,11 +217,11 @@ fn resource(asked: &Value) -> Result<ConfigResource, Failure> {
         "BROKER" => match name.parse() {
             Ok(id) => Ok(ConfigResource::Broker(id)),
             Err(_) => Err(Failure::invalid(format!(
-                "a broker is named by its id, not by `{name}`"
+                "invalid broker resource name `{name}`: expected a broker id"
             ))),
         },
         other => Err(Failure::invalid(format!(
-            "topics, groups and brokers have settings, {other} has none"
+            "unsupported resource type {other}: expected a topic, group or broker"
         ))),
     }
 }

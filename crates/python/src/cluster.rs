@@ -49,7 +49,7 @@ impl Cluster {
             match py.detach(|| self.runtime.block_on(slice)) {
                 Ok(Ok(answer)) => return Ok(answer),
                 Ok(Err(_)) => {
-                    let text = format!("no answer within {:.1} s", seconds.unwrap_or_default());
+                    let text = format!("timed out after {:.1} s", seconds.unwrap_or_default());
                     return Err(Failure::new(TIMED_OUT, text).into());
                 }
                 Err(_) => py.check_signals()?,

@@ -73,7 +73,7 @@ impl Message {
                 "value" => message.value = Some(field.unbind()),
                 "headers" => message.headers = Some(field.unbind()),
                 "error" => message.error = Some(field.unbind()),
-                other => return Err(PyTypeError::new_err(format!("a message has no `{other}`"))),
+                other => return Err(PyTypeError::new_err(format!("a message has no field `{other}`"))),
             }
         }
         Ok(message)

@@ -112,7 +112,7 @@ impl Shared {
     async fn place(&self, record: ProducerRecord, since: Instant) -> Result<Sent, Failure> {
         let deadline = since + self.delivery_timeout;
         let mut why = format!(
-            "nothing is known of topic `{}`, or no broker answers",
+            "topic `{}` is not in the metadata, or no broker is reachable",
             record.topic
         );
         while Instant::now() < deadline {

@@ -36,7 +36,7 @@ pub(crate) async fn call(client: &Client, name: &str, asked: &Value) -> Answer {
             let changes = each(&asked["changes"], credential_change)?;
             client.alter_credentials(&text(&asked["user"])?, &changes).await?;
         }
-        _ => return Err(Failure::invalid(format!("there is no call `{name}`"))),
+        _ => return Err(Failure::invalid(format!("unknown admin call `{name}`"))),
     }
     Ok(Value::Null)
 }
@@ -47,7 +47,7 @@ fn codes(operations: Vec<Operation>) -> Value {
 
 fn coded<T>(value: &Value, what: &str, from_code: fn(i8) -> Option<T>) -> Result<T, Failure> {
     from_code(number(value)?)
-        .ok_or_else(|| Failure::invalid(format!("{value} is no {what} that can stand here")))
+        .ok_or_else(|| Failure::invalid(format!("invalid {what} for this operation: {value}")))
 }
 
 fn any_or<T>(value: &Value, what: &str, from_code: fn(i8) -> Option<T>) -> Result<Option<T>, Failure> {
@@ -104,7 +104,7 @@ fn credential_change(row: &Value) -> Result<(ScramMechanism, CredentialChange), 
     };
     let iterations = NonZeroU32::new(number(&row[1])?);
     let iterations =
-        iterations.ok_or_else(|| Failure::invalid("a credential takes at least one iteration"))?;
+        iterations.ok_or_else(|| Failure::invalid("a SCRAM credential requires at least one iteration"))?;
     let password = Secret::new(password);
     Ok((mechanism, CredentialChange::Set { password, iterations }))
 }

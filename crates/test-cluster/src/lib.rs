@@ -35,27 +35,28 @@ const FOR_TESTS: &[(&str, &str)] = &[
     ("share.coordinator.state.topic.num.partitions", "3"),
 ];
 
-/// Why a cluster, or one of its brokers, does not start.
+/// An error in starting a test cluster or one of its brokers.
 #[derive(Debug, thiserror::Error)]
 pub enum ClusterError {
-    /// No port of the loopback is to be had.
-    #[error("no port can be reserved: {0}")]
+    /// No loopback port is available.
+    #[error("cannot reserve a port: {0}")]
     Port(#[from] std::io::Error),
-    /// A setting is wrong.
+    /// The configuration is invalid.
     #[error(transparent)]
     Settings(#[from] ConfigErrors),
-    /// The settings do not fit a new disk.
+    /// A new disk cannot be formatted with this configuration.
     #[error(transparent)]
     Format(#[from] FormatError),
-    /// A node refuses to start.
+    /// A node failed to start.
     #[error(transparent)]
     Start(#[from] StartError),
-    /// The cluster has no broker of this id.
-    #[error("there is no broker {0}; ids count from 1, and a cluster has at least one")]
+    /// The cluster has no broker with this id.
+    #[error("broker {0} does not exist; broker ids start at 1, and a cluster needs at least one broker")]
     NoSuchBroker(i32),
 }
 
-/// Running brokers, with the ids from 1 on; stopped and forgotten when this is dropped.
+/// A running in-process cluster, with broker ids starting at 1. Dropping it stops the brokers and discards
+/// their data.
 pub struct TestCluster {
     brokers: Vec<Node>,
     /// A node of its own, so that every broker may be stopped. After the brokers, which leave by it.
@@ -63,12 +64,13 @@ pub struct TestCluster {
 }
 
 impl TestCluster {
-    /// One broker.
+    /// Starts a cluster with one broker.
     pub fn start() -> Result<TestCluster, ClusterError> {
         TestCluster::start_with(1, &[])
     }
 
-    /// So many brokers, with settings as in a `server.properties`, such as `("num.partitions", "4")`.
+    /// Starts a cluster with `brokers` brokers and the given `server.properties` entries, such as
+    /// `("num.partitions", "4")`.
     pub fn start_with(brokers: u8, settings: &[(&str, &str)]) -> Result<TestCluster, ClusterError> {
         if brokers == 0 {
             return Err(ClusterError::NoSuchBroker(1));
@@ -94,19 +96,20 @@ impl TestCluster {
         })
     }
 
-    /// The value of `bootstrap.servers`. A broker keeps its address over a restart.
+    /// Returns the value for `bootstrap.servers`. A broker keeps its address across a restart.
     pub fn bootstrap_servers(&self) -> String {
         let addresses = self.brokers.iter().map(|node| node.port.address.to_string());
         addresses.collect::<Vec<_>>().join(",")
     }
 
-    /// Stops a broker in order, if it runs: others take over what it led.
+    /// Stops a broker with a controlled shutdown, which moves leadership to other brokers. Does nothing if it
+    /// is not running.
     pub fn stop_broker(&mut self, id: i32) -> Result<(), ClusterError> {
         self.broker(id)?.stop();
         Ok(())
     }
 
-    /// Starts a broker again on what its disk has, unless it runs.
+    /// Restarts a stopped broker with the data on its disk. Does nothing if it is running.
     pub fn start_broker(&mut self, id: i32) -> Result<(), ClusterError> {
         self.broker(id)?.run()
     }

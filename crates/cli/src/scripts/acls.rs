@@ -23,41 +23,41 @@ pub(super) const SCRIPT: Script = Script {
 };
 
 const FLAGS: &[Flag] = &[
-    flag("add", "Add rules."),
+    flag("add", "Add ACLs."),
     option(
         "allow-host",
         "String: allow-host",
-        "From where --allow-principal may; without it, from everywhere.",
+        "Host from which --allow-principal is allowed (default: all hosts).",
     ),
     option(
         "allow-principal",
         "String: allow-principal",
-        "Who may, as User:name; User:* is everybody.",
+        "Principal to allow, as User:name; User:* matches all users.",
     ),
-    flag("cluster", "Rules of the cluster itself."),
+    flag("cluster", "Select the cluster resource."),
     flag("consumer", "Read and Describe on --topic, and Read on --group."),
     option(
         "delegation-token",
         "String: delegation-token",
-        "A token; * for all.",
+        "Delegation token id; * for all.",
     ),
     option(
         "deny-host",
         "String: deny-host",
-        "From where --deny-principal may not; without it, from nowhere.",
+        "Host from which --deny-principal is denied (default: all hosts).",
     ),
     option(
         "deny-principal",
         "String: deny-principal",
-        "Who may not, whatever other rules allow.",
+        "Principal to deny; overrides ACLs that allow it.",
     ),
-    flag("force", "Remove without asking."),
-    option("group", "String: group", "A group; * for all."),
+    flag("force", "Remove without confirmation."),
+    option("group", "String: group", "Group id; * for all."),
     flag(
         "idempotent",
-        "With --producer: IdempotentWrite on the cluster too.",
+        "With --producer: also IdempotentWrite on the cluster.",
     ),
-    flag("list", "List the rules of the resources that are named, or all."),
+    flag("list", "List the ACLs of the given resources, or of all resources."),
     option(
         "operation",
         "String",
@@ -67,29 +67,29 @@ const FLAGS: &[Flag] = &[
     optional(
         "principal",
         "String: principal",
-        "With --list: only the rules that name this one.",
+        "With --list: only the ACLs of this principal.",
     ),
     flag(
         "producer",
         "Write, Describe and Create on --topic; Write and Describe on --transactional-id.",
     ),
-    flag("remove", "Remove rules."),
+    flag("remove", "Remove ACLs."),
     option(
         "resource-pattern-type",
         "ANY|MATCH|LITERAL|PREFIXED",
-        "How names are meant; LITERAL is the default. To list and remove: ANY is either kind with that very name, \
-         MATCH every rule that holds for it.",
+        "Resource pattern type (default: LITERAL). With --list and --remove, ANY selects literal and \
+         prefixed patterns with exactly this name, and MATCH every ACL that applies to the resource.",
     ),
-    option("topic", "String: topic", "A topic; * for all."),
+    option("topic", "String: topic", "Topic name; * for all."),
     option(
         "transactional-id",
         "String: transactional-id",
-        "A transactional id; * for all.",
+        "Transactional id; * for all.",
     ),
     option(
         "user-principal",
         "String: user-principal",
-        "A user, for CreateTokens and DescribeTokens.",
+        "User resource, for CreateTokens and DescribeTokens.",
     ),
 ];
 
@@ -428,7 +428,7 @@ async fn remove(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
 fn is_confirmed(question: &str) -> anyhow::Result<bool> {
     output::line(&format!("Are you sure you want to {question}? (y/n)"))?;
     if !io::stdin().is_terminal() {
-        anyhow::bail!("there is no terminal to answer from; --force removes without asking");
+        anyhow::bail!("cannot confirm: not a terminal; use --force to remove without confirmation");
     }
     let mut answer = String::new();
     io::stdin().read_line(&mut answer)?;

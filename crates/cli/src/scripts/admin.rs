@@ -10,16 +10,16 @@ use crate::args::with_runtime;
 use crate::commands::client_keys;
 use crate::failure::{Exit, Usage};
 
-/// Brokers or controllers to ask.
+/// The brokers or controllers to connect to.
 #[derive(Debug, Args)]
 pub(super) struct Servers {
-    /// Brokers to ask first, as host:port, separated by commas
+    /// Bootstrap brokers, as a comma-separated list of host:port
     #[arg(short = 'b', long, global = true, conflicts_with = "bootstrap_controller")]
     bootstrap_server: Option<String>,
-    /// Controllers to ask instead, as host:port, separated by commas
+    /// Bootstrap controllers to use instead, as a comma-separated list of host:port
     #[arg(short = 'C', long, global = true)]
     bootstrap_controller: Option<String>,
-    /// A file with settings of the client
+    /// Client configuration file
     #[arg(short = 'c', long, visible_alias = "config", global = true)]
     command_config: Option<std::path::PathBuf>,
 }

@@ -11,7 +11,7 @@ use super::options::{OF_BROKERS, Parsed, Script};
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script shows which versions of which APIs each broker serves.",
+    about: "This script shows the API versions that each broker supports.",
     flags: &[OF_BROKERS],
     program: None,
     run,

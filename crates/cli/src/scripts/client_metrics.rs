@@ -9,7 +9,7 @@ use crate::failure::Exit;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script shows and changes subscriptions to the metrics of clients.",
+    about: "This script describes and alters client metrics subscriptions.",
     flags: &[OF_BROKERS, FLAGS],
     program: None,
     run,
@@ -18,28 +18,28 @@ pub(super) const SCRIPT: Script = Script {
 const FLAGS: &[Flag] = &[
     flag(
         "alter",
-        "Make or change a subscription; an empty value takes a setting back.",
+        "Create or alter a subscription; an empty value resets a key to its default.",
     ),
     flag("delete", "Delete a subscription."),
-    flag("describe", "Show the settings of one subscription, or of all."),
-    flag("generate-name", "With --alter: choose a random name."),
+    flag("describe", "Describe one subscription, or all."),
+    flag("generate-name", "With --alter: generate a random name."),
     option(
         "interval",
         "String: push interval",
-        "Milliseconds between pushes.",
+        "Push interval in milliseconds.",
     ),
     flag("list", "List subscriptions."),
     option(
         "match",
         "String: k1=v1,k2=v2",
-        "Which clients, as in client_id=REGEX.",
+        "Client selectors, such as client_id=REGEX.",
     ),
     option(
         "metrics",
         "String: m1,m2",
-        "Prefixes of the names of metrics; * for all.",
+        "Metric name prefixes; * for all.",
     ),
-    option("name", "String: name", "The subscription."),
+    option("name", "String: name", "Subscription name."),
 ];
 
 /// Flags, and the keys that they set.

@@ -7,7 +7,7 @@ use super::admin::{self, Servers};
 use super::columns::{Align, Table};
 use crate::output;
 
-/// Shows a cluster's id and addresses.
+/// Show the cluster id and endpoints, or unregister a node.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-cluster")]
 pub(super) struct Cluster {
@@ -27,7 +27,7 @@ enum Command {
     UnregisterController(Unregister),
     /// List endpoints
     ListEndpoints(ListEndpoints),
-    /// Show which versions of which APIs each node serves
+    /// Show the API versions that each node supports
     ApiVersions,
 }
 
@@ -40,7 +40,7 @@ struct Unregister {
 
 #[derive(Debug, Args)]
 struct ListEndpoints {
-    /// Brokers too that are registered and not there
+    /// Include fenced brokers
     #[arg(long)]
     include_fenced_brokers: bool,
 }

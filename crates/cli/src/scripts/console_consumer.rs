@@ -17,7 +17,7 @@ use crate::failure::Exit;
 use crate::signals::StopSignals;
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script reads records of topics and prints them.",
+    about: "This script consumes records from topics and prints them.",
     flags: &[OF_CONSOLES, FLAGS],
     program: None,
     run,
@@ -29,92 +29,93 @@ pub(super) const OF_CONSOLES: &[Flag] = &[
     option(
         "command-config",
         "String: file",
-        "A file with settings of the consumer.",
+        "Consumer configuration file.",
     ),
     option(
         "command-property",
         "String: key=value",
-        "A setting of the consumer. Several times for several.",
+        "Consumer configuration property. Repeatable.",
     ),
     option(
         "consumer-property",
         "String: key=value",
-        "(DEPRECATED) The old name of --command-property.",
+        "(DEPRECATED) Use --command-property instead.",
     ),
     flag(
         "enable-systest-events",
-        "Also print that the consumer was closed.",
+        "Also print an event when the consumer shuts down.",
     ),
     option(
         "formatter",
         "String: class",
-        "How records are printed: one of Kafka's formatters.",
+        "Formatter class; only Kafka's built-in formatters are supported.",
     ),
     option(
         "formatter-config",
         "String: file",
-        "A file with settings of the formatter.",
+        "Formatter configuration file.",
     ),
-    option("key-deserializer", "String: class", "How keys are read."),
+    option("key-deserializer", "String: class", "Key deserializer class."),
     option(
         "max-messages",
         "Integer: num_messages",
-        "End after this many records.",
+        "Exit after this many records.",
     ),
     option(
         "property",
         "String: key=value",
-        "(DEPRECATED) The old name of --formatter-property.",
+        "(DEPRECATED) Use --formatter-property instead.",
     ),
-    option("topic", "String: topic", "The topic to read."),
-    option("value-deserializer", "String: class", "How values are read."),
+    option("topic", "String: topic", "Topic to consume."),
+    option("value-deserializer", "String: class", "Value deserializer class."),
 ];
 
 const FLAGS: &[Flag] = &[
     option(
         "consumer.config",
         "String: file",
-        "(DEPRECATED) The old name of --command-config.",
+        "(DEPRECATED) Use --command-config instead.",
     ),
     option(
         "formatter-property",
         "String: key=value",
-        "What is printed: print.timestamp, print.partition, print.offset, print.epoch, print.headers, print.key, \
-         print.value, key.separator, line.separator, headers.separator, null.literal, and deserializers.",
+        "Formatter property: print.timestamp, print.partition, print.offset, print.epoch, print.headers, \
+         print.key, print.value, key.separator, line.separator, headers.separator, null.literal, or a \
+         deserializer.",
     ),
     flag(
         "from-beginning",
-        "Begin with the first record where the group has no offset.",
+        "Start from the earliest offset if the group has no committed offset.",
     ),
     option(
         "group",
         "String: consumer group id",
-        "The group to read in; one of its own otherwise.",
+        "Consumer group id (default: a generated id).",
     ),
     option(
         "include",
         "String: Java regex (String)",
-        "Read all topics whose names match.",
+        "Consume all topics that match this regular expression.",
     ),
     option(
         "isolation-level",
         "String",
-        "read_committed leaves out what is not committed (default: read_uncommitted).",
+        "read_committed skips open and aborted transactions (default: read_uncommitted).",
     ),
     option(
         "offset",
         "String: consume offset",
         "With --partition: an offset, earliest, or latest (default: latest).",
     ),
-    option("partition", "Integer: partition", "Read this partition only."),
+    option("partition", "Integer: partition", "Consume only this partition."),
     flag(
         "skip-message-on-error",
-        "Go on after a record that cannot be printed.",
+        "Skip a record that cannot be printed, instead of exiting.",
     ),
     option(
         "timeout-ms",
         "Long: timeout_ms",
-        "End when no record came for so long.",
+        "Exit if no record arrives within this time.",
     ),
     option(
         "delete-consumer-offsets",

@@ -22,7 +22,7 @@ use crate::failure::Exit;
 use crate::signals::{GRACE, StopSignals};
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script writes the lines of its input to a topic.",
+    about: "This script produces each line of standard input to a topic.",
     flags: &[FLAGS],
     program: None,
     run,
@@ -32,79 +32,79 @@ const FLAGS: &[Flag] = &[
     option(
         "batch-size",
         "Integer: bytes",
-        "A batch is sent when it has this many bytes (default: 16384).",
+        "Batch size in bytes (default: 16384).",
     ),
     BOOTSTRAP_SERVER,
     option(
         "command-config",
         "String: file",
-        "A file with settings of the producer.",
+        "Producer configuration file.",
     ),
     option(
         "command-property",
         "String: key=value",
-        "A setting of the producer. Several times for several.",
+        "Producer configuration property. Repeatable.",
     ),
     optional(
         "compression-codec",
         "String: codec",
-        "none, gzip, snappy, lz4 or zstd; gzip when none is named.",
+        "none, gzip, snappy, lz4 or zstd; gzip if given without a value.",
     ),
     option(
         "line-reader",
         "String: class",
-        "How lines are read; only Kafka's own LineMessageReader is known here.",
+        "Line reader class; only Kafka's LineMessageReader is supported.",
     ),
     option(
         "max-block-ms",
         "Long: ms",
-        "How long sending may wait for room and for metadata (default: 60000).",
+        "Maximum time that a send blocks for buffer memory or metadata (default: 60000).",
     ),
     option(
         "max-memory-bytes",
         "Long: bytes",
-        "The bytes of all records on their way (default: 33554432).",
+        "Total memory for buffering undelivered records (default: 33554432).",
     ),
     option(
         "max-partition-memory-bytes",
         "Integer: bytes",
-        "(DEPRECATED) The old name of --batch-size.",
+        "(DEPRECATED) Use --batch-size instead.",
     ),
     option(
         "message-send-max-retries",
         "Integer: times",
-        "How often a batch is sent again (default: 3).",
+        "Maximum number of retries of a batch (default: 3).",
     ),
     option(
         "metadata-expiry-ms",
         "Long: ms",
-        "How old metadata may become (default: 300000).",
+        "Maximum age of metadata before a refresh (default: 300000).",
     ),
     option(
         "producer-property",
         "String: key=value",
-        "(DEPRECATED) The old name of --command-property.",
+        "(DEPRECATED) Use --command-property instead.",
     ),
     option(
         "producer.config",
         "String: file",
-        "(DEPRECATED) The old name of --command-config.",
+        "(DEPRECATED) Use --command-config instead.",
     ),
     option(
         "property",
         "String: key=value",
-        "(DEPRECATED) The old name of --reader-property.",
+        "(DEPRECATED) Use --reader-property instead.",
     ),
     option(
         "reader-config",
         "String: file",
-        "A file with settings of the reader.",
+        "Line reader configuration file.",
     ),
     option(
         "reader-property",
         "String: key=value",
-        "How lines are read: parse.key, parse.headers, key.separator, headers.delimiter, headers.separator, \
-         headers.key.separator, ignore.error, null.marker.",
+        "Line reader property: parse.key, parse.headers, key.separator, headers.delimiter, \
+         headers.separator, headers.key.separator, ignore.error, null.marker.",
     ),
     option(
         "request-required-acks",
@@ -114,25 +114,25 @@ const FLAGS: &[Flag] = &[
     option(
         "request-timeout-ms",
         "Integer: ms",
-        "How long a request may take (default: 1500).",
+        "Request timeout (default: 1500).",
     ),
     option(
         "retry-backoff-ms",
         "Long: ms",
-        "The pause before a retry (default: 100).",
+        "Backoff before a retry (default: 100).",
     ),
     option(
         "socket-buffer-size",
         "Integer: bytes",
-        "Accepted for compatibility; the kernel chooses.",
+        "Accepted for compatibility; the kernel sizes socket buffers.",
     ),
-    flag("sync", "Wait for each record before the next is sent."),
+    flag("sync", "Wait for each record to be acknowledged before sending the next."),
     option(
         "timeout",
         "Long: ms",
-        "How long a record waits for others to share its batch (default: 1000).",
+        "Maximum time that a record waits for its batch to fill (default: 1000).",
     ),
-    option("topic", "String: topic", "REQUIRED: the topic to write to."),
+    option("topic", "String: topic", "REQUIRED: Topic to produce to."),
     BROKER_LIST,
     ignored(option(
         "queue-size",

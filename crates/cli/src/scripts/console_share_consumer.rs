@@ -13,7 +13,7 @@ use crate::commands::consume::Limits;
 use crate::commands::consume_shared::{Repeats, Sharing, read};
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script reads records of a topic in a share group and prints them.",
+    about: "This script consumes records from a topic in a share group and prints them.",
     flags: &[OF_CONSOLES, FLAGS],
     program: None,
     run,
@@ -26,28 +26,28 @@ const FLAGS: &[Flag] = &[
     option(
         "consumer-config",
         "String: file",
-        "(DEPRECATED) The old name of --command-config.",
+        "(DEPRECATED) Use --command-config instead.",
     ),
     option(
         "formatter-property",
         "String: key=value",
-        "What is printed: print.delivery, and all that kafka-console-consumer knows.",
+        "Formatter property: print.delivery, or any that kafka-console-consumer supports.",
     ),
     option(
         "group",
         "String: share group id",
-        "The share group (default: console-share-consumer).",
+        "Share group id (default: console-share-consumer).",
     ),
     flag("reject", "Reject records once they are printed."),
     flag(
         "reject-message-on-error",
-        "Reject a record that cannot be printed; here every one can.",
+        "Reject a record that cannot be printed; has no effect, since every record can be.",
     ),
     flag("release", "Release records once they are printed."),
     option(
         "timeout-ms",
         "Integer: timeout_ms",
-        "End when no record came for so long.",
+        "Exit if no record arrives within this time.",
     ),
 ];
 

@@ -20,7 +20,7 @@ use crate::output::{self, dash, joined};
 use crate::times;
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script lists and describes consumer groups, deletes them and their offsets, and moves them.",
+    about: "This script lists, describes and deletes consumer groups, and resets or deletes their offsets.",
     flags: &[OF_BROKERS, OF_GROUPS, OF_READERS, FLAGS],
     program: None,
     run,
@@ -29,80 +29,80 @@ pub(super) const SCRIPT: Script = Script {
 /// Flags of the scripts of all kinds of groups.
 pub(super) const OF_GROUPS: &[Flag] = &[
     flag("delete", "Delete groups."),
-    flag("dry-run", "With --reset-offsets: only show what would be set."),
-    flag("execute", "With --reset-offsets: set it."),
+    flag("dry-run", "With --reset-offsets: show the new offsets without committing them."),
+    flag("execute", "With --reset-offsets: commit the new offsets."),
     flag(
         "export",
         "With --reset-offsets: print lines of topic,partition,offset.",
     ),
-    flag("reset-offsets", "Move a group that has no members."),
+    flag("reset-offsets", "Reset the offsets of an inactive group."),
     optional(
         "state",
         "String",
-        "With --describe: the state. With --list: the states too, or only groups in them.",
+        "With --describe: show the group state. With --list: show states, or filter by the given states.",
     ),
     option(
         "to-datetime",
         "String: YYYY-MM-DDThh:mm:ss.sss",
-        "Move to a time.",
+        "Reset offsets to this date and time.",
     ),
-    flag("to-earliest", "Move to the first records."),
-    flag("to-latest", "Move to the end."),
-    option("to-offset", "Long: offset", "Move to an offset."),
-    flag("verbose", "With --describe: more columns."),
+    flag("to-earliest", "Reset offsets to the earliest offset."),
+    flag("to-latest", "Reset offsets to the latest offset."),
+    option("to-offset", "Long: offset", "Reset offsets to this offset."),
+    flag("verbose", "With --describe: show additional columns."),
 ];
 
 /// Those that `kafka-share-groups` has too.
 pub(super) const OF_READERS: &[Flag] = &[
     flag(
         "all-topics",
-        "With --reset-offsets: all topics the group has offsets of.",
+        "With --reset-offsets: all topics for which the group has committed offsets.",
     ),
-    flag("describe", "Show how far groups are, or their members or state."),
+    flag("describe", "Describe the offsets and lag, members or state of groups."),
     option(
         "from-file",
         "String: path to CSV file",
-        "Move to the offsets in a file that --export printed.",
+        "Reset offsets to the values in a CSV file from --export.",
     ),
-    flag("members", "With --describe: the members."),
-    flag("offsets", "With --describe: the offsets; also without this."),
+    flag("members", "With --describe: show the members."),
+    flag("offsets", "With --describe: show offsets and lag (the default)."),
     option(
         "timeout",
         "Long: timeout (ms)",
-        "How long a request may take (default: 30000).",
+        "Request timeout (default: 30000).",
     ),
 ];
 
 const FLAGS: &[Flag] = &[
     flag("all-groups", "All groups."),
-    option("by-duration", "String: PnDTnHnMnS", "Move to so long ago."),
-    flag("delete-offsets", "Delete a group's offsets of topics."),
+    option("by-duration", "String: PnDTnHnMnS", "Reset offsets to this duration before now."),
+    flag("delete-offsets", "Delete a group's offsets for the given topics."),
     option(
         "group",
         "String: consumer group",
-        "The group. Several times for several.",
+        "Group id. Repeatable.",
     ),
     flag("list", "List groups."),
     option(
         "shift-by",
         "Long: number-of-offsets",
-        "Move so many records on, or back.",
+        "Shift offsets by this number, which may be negative.",
     ),
-    flag("to-current", "Move to where the group is."),
+    flag("to-current", "Reset offsets to the current offsets."),
     option(
         "topic",
         "String: topic",
-        "The topic, or some of its partitions as topic:0,1. Several times for several.",
+        "Topic, optionally with partitions as topic:0,1. Repeatable.",
     ),
     optional(
         "type",
         "String",
-        "With --list: the types too, or only groups of them.",
+        "With --list: show group types, or filter by the given types.",
     ),
     option(
         "validate-regex",
         "String: regex",
-        "Say whether a regular expression for topics is valid.",
+        "Validate a regular expression for topic subscriptions.",
     ),
     NEW_CONSUMER,
     ZOOKEEPER,
@@ -505,7 +505,7 @@ pub(super) fn target(parsed: &Parsed) -> Result<Option<Target>, Misuse> {
         ))
     })?;
     let value = parsed.get(name).unwrap_or_default();
-    let wrong = || Misuse::plain(format!("`{value}` cannot be the value of --{name}"));
+    let wrong = || Misuse::plain(format!("invalid value `{value}` for --{name}"));
     Ok(Some(match name {
         "to-offset" => Target::Offset(value.parse().map_err(|_| wrong())?),
         "shift-by" => Target::Shift(value.parse().map_err(|_| wrong())?),

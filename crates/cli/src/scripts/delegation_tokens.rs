@@ -28,31 +28,31 @@ pub(super) const SCRIPT: Script = Script {
 };
 
 const FLAGS: &[Flag] = &[
-    flag("create", "Make a token."),
+    flag("create", "Create a token."),
     flag(
         "describe",
-        "Show the tokens of --owner-principal, or all that you may see.",
+        "Describe the tokens of --owner-principal, or all that you are authorized to describe.",
     ),
-    flag("expire", "End a token."),
+    flag("expire", "Expire a token."),
     option(
         EXPIRY_PERIOD,
         "Long",
-        "Milliseconds until it ends; -1 is at once.",
+        "Milliseconds until the token expires; -1 expires it immediately.",
     ),
-    option("hmac", "String", "The token's secret, in Base64."),
+    option("hmac", "String", "HMAC of the token, in Base64."),
     option(
         LIFETIME,
         "Long",
-        "Milliseconds that it can be renewed; -1 leaves that to the cluster.",
+        "Maximum lifetime in milliseconds; -1 uses the cluster's default.",
     ),
-    optional(OWNER, "String", "Its owner, as User:name."),
-    flag("renew", "Have a token last longer."),
+    optional(OWNER, "String", "Token owner, as User:name."),
+    flag("renew", "Renew a token."),
     option(
         RENEW_PERIOD,
         "Long",
-        "Milliseconds that it lasts from now; -1 leaves that to the cluster.",
+        "Renewal period in milliseconds from now; -1 uses the cluster's default.",
     ),
-    optional(RENEWER, "String", "Who else may renew it, as User:name."),
+    optional(RENEWER, "String", "Additional principal that may renew the token, as User:name."),
 ];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {

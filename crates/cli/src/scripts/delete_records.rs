@@ -65,7 +65,7 @@ fn in_json(text: &[u8]) -> anyhow::Result<BTreeMap<TopicPartition, RecordsToDele
             Some((partition, item.get("offset")?.as_i64()?))
         };
         let (partition, offset) =
-            entry().with_context(|| format!("`{item}` is not topic, partition and offset"))?;
+            entry().with_context(|| format!("invalid entry `{item}`: expected topic, partition and offset"))?;
         let which = match offset {
             -1 => RecordsToDelete::All,
             offset => RecordsToDelete::Before(offset),

@@ -7,7 +7,7 @@ use crate::commands::log::dump_files;
 use crate::log_dump::{Decoder, Indexes, Options, Records, Text, Texts};
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script prints the files of a data directory.",
+    about: "This script dumps the files of a log directory.",
     flags: &[FLAGS],
     program: None,
     run,
@@ -16,27 +16,27 @@ pub(super) const SCRIPT: Script = Script {
 const FLAGS: &[Flag] = &[
     flag(
         "cluster-metadata-decoder",
-        "Read contents as records of the cluster's metadata.",
+        "Decode records as cluster metadata.",
     ),
-    flag("deep-iteration", "Print records, not batches alone."),
+    flag("deep-iteration", "Print records as well as batches."),
     option(
         "files",
         "String: file1, file2, ...",
-        "REQUIRED: the files, separated by commas.",
+        "REQUIRED: Comma-separated files to dump.",
     ),
     flag(
         "index-sanity-check",
-        "Only look whether a broker would rebuild an index.",
+        "Only check whether a broker would rebuild the index.",
     ),
     optional(
         "key-decoder-class",
         "String",
-        "How keys are read: one of Kafka's decoders of text and numbers.",
+        "Key decoder class: one of Kafka's string and number decoders.",
     ),
     option(
         "max-bytes",
         "Integer: size",
-        "Read at most so many bytes of each log.",
+        "Maximum bytes to read from each log file.",
     ),
     option(
         "max-message-size",
@@ -45,30 +45,30 @@ const FLAGS: &[Flag] = &[
     ),
     flag(
         "offsets-decoder",
-        "Read contents as records of __consumer_offsets.",
+        "Decode records as __consumer_offsets data.",
     ),
     flag("print-data-log", "Print keys and values."),
     flag(
         "remote-log-metadata-decoder",
-        "Not supported: there is no tiered storage here.",
+        "Not supported: Gracchus has no tiered storage.",
     ),
     flag(
         "share-group-state-decoder",
-        "Read contents as records of __share_group_state.",
+        "Decode records as __share_group_state data.",
     ),
     flag("skip-record-metadata", "Print keys and values only."),
     flag(
         "transaction-log-decoder",
-        "Read contents as records of __transaction_state.",
+        "Decode records as __transaction_state data.",
     ),
     optional(
         "value-decoder-class",
         "String",
-        "How values are read: one of Kafka's decoders of text and numbers.",
+        "Value decoder class: one of Kafka's string and number decoders.",
     ),
     flag(
         "verify-index-only",
-        "Compare indexes with their logs, and print only what does not agree.",
+        "Verify indexes against their logs, and print only mismatches.",
     ),
 ];
 
@@ -82,7 +82,7 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
 fn options(parsed: &Parsed) -> Result<Options, Misuse> {
     if parsed.has("remote-log-metadata-decoder") {
         return Err(Misuse::plain(
-            "--remote-log-metadata-decoder is not supported: there is no tiered storage here",
+            "--remote-log-metadata-decoder is not supported: Gracchus has no tiered storage",
         ));
     }
     let decoders = [
@@ -134,7 +134,8 @@ fn text(class: Option<&str>) -> Result<Text, Misuse> {
         Some("LongDecoder") => Ok(Text::Long),
         Some("DoubleDecoder") => Ok(Text::Double),
         Some(other) => Err(Misuse::plain(format!(
-            "Failed to load decoder class {other}; known are Kafka's String, Integer, Long and Double decoders"
+            "Failed to load decoder class {other}; only Kafka's String, Integer, Long and Double decoders \
+             are supported"
         ))),
     }
 }

@@ -27,48 +27,48 @@ const FLAGS: &[Flag] = &[
     option(
         "bootstrap-server",
         "String: bootstrap-server",
-        "REQUIRED: brokers to ask first, host:port,..",
+        "REQUIRED: Bootstrap brokers, as a comma-separated list of host:port.",
     ),
     optional(
         "command-config",
         "String: config-file",
-        "A file with settings of the producer, the consumer and the admin client.",
+        "Configuration file for the producer, consumer and admin client.",
     ),
     optional(
         "num-headers",
         "Integer: count",
-        "How many headers each record has (default: 0).",
+        "Number of headers per record (default: 0).",
     ),
-    option("num-records", "Integer: count", "REQUIRED: how many records."),
+    option("num-records", "Integer: count", "REQUIRED: Number of records."),
     option(
         "producer-acks",
         "String: producer-acks",
-        "REQUIRED: how many copies a record must have, 1 or all.",
+        "REQUIRED: Acknowledgements required: 1 or all.",
     ),
     optional(
         "record-header-key-size",
         "Integer: bytes",
-        "The bytes of each header's key (default: 0).",
+        "Size of each header key (default: 0).",
     ),
     optional(
         "record-header-size",
         "Integer: bytes",
-        "The bytes of each header's value; -1 for null (default: 0).",
+        "Size of each header value; -1 for null (default: 0).",
     ),
     optional(
         "record-key-size",
         "Integer: bytes",
-        "The bytes of each key; no key when 0 (default: 0).",
+        "Size of each key; 0 for no key (default: 0).",
     ),
     option(
         "record-size",
         "Integer: bytes",
-        "REQUIRED: the bytes of each value.",
+        "REQUIRED: Size of each value.",
     ),
     option(
         "topic",
         "String: topic-name",
-        "REQUIRED: the topic to write to and read from.",
+        "REQUIRED: Topic to produce to and consume from.",
     ),
 ];
 

@@ -13,7 +13,7 @@ use super::java;
 use crate::failure::{Exit, Usage};
 use crate::output;
 
-/// Shows and changes the levels at which a cluster uses its features.
+/// Describe and change the feature levels of a cluster.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-features")]
 pub(super) struct Features {
@@ -27,7 +27,7 @@ pub(super) struct Features {
 enum Command {
     /// Describes the current active feature flags
     Describe {
-        /// As this broker knows them
+        /// Id of the broker to query
         #[arg(long)]
         node_id: Option<i32>,
     },
@@ -37,19 +37,19 @@ enum Command {
     Downgrade {
         #[command(flatten)]
         levels: Levels,
-        /// Also if metadata is lost by it
+        /// Downgrade even if metadata is lost
         #[arg(long)]
         r#unsafe: bool,
     },
     /// Disable one or more feature flags: the same as downgrading them to zero
     Disable {
-        /// A feature to disable; may be given several times
+        /// A feature to disable; repeatable
         #[arg(long)]
         feature: Vec<String>,
-        /// Also if metadata is lost by it
+        /// Downgrade even if metadata is lost
         #[arg(long)]
         r#unsafe: bool,
-        /// Only say whether it could be done
+        /// Validate the change without applying it
         #[arg(long)]
         dry_run: bool,
     },
@@ -60,15 +60,15 @@ enum Command {
 /// What needs no cluster; `kafka-storage` has it too.
 #[derive(Debug, Subcommand)]
 pub(super) enum LookUp {
-    /// Look up what levels of features need of other features
+    /// Look up the dependencies of feature levels
     FeatureDependencies {
-        /// A feature and its level, as feature=level; may be given several times
+        /// A feature and its level, as feature=level; repeatable
         #[arg(short, long, required = true)]
         feature: Vec<String>,
     },
     /// Look up the levels of all features for a release
     VersionMapping {
-        /// The release; the newest unless said
+        /// Release version (default: the latest)
         #[arg(short, long)]
         release_version: Option<String>,
     },
@@ -76,16 +76,16 @@ pub(super) enum LookUp {
 
 #[derive(Debug, Args)]
 struct Levels {
-    /// A release, for the levels of all its features
+    /// Release version whose feature levels to use
     #[arg(long)]
     release_version: Option<String>,
-    /// The older name of --release-version, for metadata.version alone
+    /// Deprecated: use --release-version. Sets only metadata.version
     #[arg(long)]
     metadata: Option<String>,
-    /// A feature and its level, as feature=level; may be given several times
+    /// A feature and its level, as feature=level; repeatable
     #[arg(long)]
     feature: Vec<String>,
-    /// Only say whether it could be done
+    /// Validate the change without applying it
     #[arg(long)]
     dry_run: bool,
 }

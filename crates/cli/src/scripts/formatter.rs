@@ -62,7 +62,7 @@ impl Type {
             "FloatDeserializer" => Ok(Type::Float),
             "DoubleDeserializer" => Ok(Type::Double),
             _ => Err(Misuse::plain(format!(
-                "{class} cannot be loaded here; known are Kafka's deserializers of strings, bytes and numbers"
+                "cannot load {class}; only Kafka's string, bytes and number deserializers are supported"
             ))),
         }
     }
@@ -111,8 +111,8 @@ impl Formatter {
                 shown: &[0],
             }),
             Some(other) => Err(Misuse::plain(format!(
-                "{other} cannot be loaded here; known are Kafka's Default, Logging, NoOp, Offsets, GroupMetadata and \
-                 TransactionLog MessageFormatter"
+                "cannot load {other}; only Kafka's Default, Logging, NoOp, Offsets, GroupMetadata and \
+                 TransactionLog MessageFormatter are supported"
             ))),
         }
     }
@@ -336,7 +336,7 @@ mod tests {
     #[test]
     fn a_class_that_is_not_there_is_named() {
         let error = Formatter::new(Some("com.example.Avro"), &[]).unwrap_err();
-        assert!(error.to_string().contains("Avro cannot be loaded here"));
+        assert!(error.to_string().contains("Avro; only Kafka's string"));
     }
 
     #[test]

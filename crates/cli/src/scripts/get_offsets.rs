@@ -23,7 +23,7 @@ pub(super) const SCRIPT: Script = Script {
 };
 
 const FLAGS: &[Flag] = &[
-    flag("exclude-internal-topics", "Leave out the brokers' own topics."),
+    flag("exclude-internal-topics", "Exclude internal topics."),
     option(
         "partitions",
         "String: partition ids",
@@ -32,8 +32,8 @@ const FLAGS: &[Flag] = &[
     option(
         "time",
         "String: time",
-        "Milliseconds since 1970, or -1 to -6 by number or name: latest (the default), earliest, max-timestamp, \
-         earliest-local, latest-tiered, earliest-pending-upload.",
+        "Timestamp in milliseconds since the Unix epoch, or -1 to -6 by number or name: latest (the \
+         default), earliest, max-timestamp, earliest-local, latest-tiered, earliest-pending-upload.",
     ),
     option(
         "topic",
@@ -43,7 +43,7 @@ const FLAGS: &[Flag] = &[
     option(
         "topic-partitions",
         "String: patterns",
-        "Topics with partitions, as a,b:1,c:0-3,d:5-,:-3; the end of a range is left out.",
+        "Topics and partitions, as a,b:1,c:0-3,d:5-,:-3; the end of a range is exclusive.",
     ),
     BROKER_LIST,
     ignored(option(
@@ -54,7 +54,7 @@ const FLAGS: &[Flag] = &[
     ignored(option(
         "max-wait-ms",
         "Integer",
-        "Ignored: brokers answer at once.",
+        "Ignored: brokers respond immediately.",
     )),
 ];
 

@@ -16,7 +16,7 @@ pub(super) const SCRIPT: Script = Script {
 };
 
 const FLAGS: &[Flag] = &[
-    flag("consumer", "Only groups of consumers, of either protocol."),
+    flag("consumer", "Only consumer groups, of either protocol."),
     option(
         "group-type",
         "String: type",
@@ -26,7 +26,7 @@ const FLAGS: &[Flag] = &[
     option(
         "protocol",
         "String: protocol",
-        "Only groups of this type of protocol.",
+        "Only groups of this protocol type.",
     ),
     flag("share", "Only share groups."),
     flag("streams", "Only streams groups."),
@@ -48,7 +48,7 @@ fn check(parsed: &Parsed) -> Result<(), Misuse> {
     parsed.forbid_with("streams", &["group-type", "protocol"])?;
     match parsed.get("group-type") {
         Some(name) if !TYPES.contains(&&*name.to_lowercase()) => Err(Misuse::plain(format!(
-            "--group-type is one of {}, not {name}",
+            "--group-type must be one of {}, got {name}",
             TYPES.join(", ")
         ))),
         _ => Ok(()),

@@ -79,7 +79,7 @@ pub(super) fn warn_about_encoding(input: &[u8]) -> bool {
         Ok(text) if text.starts_with('\u{feff}') => "has a byte order mark, which becomes part of the record",
         Ok(_) => return false,
     };
-    eprintln!("warning: the input {effect}, as in Kafka; `gracchus produce` reads it without damage");
+    eprintln!("warning: the input {effect}, as in Kafka; `gracchus produce` reads it correctly");
     true
 }
 

@@ -23,31 +23,32 @@ const FLAGS: &[Flag] = &[
     option(
         "admin.config",
         "String: config file",
-        "The older name of --command-config.",
+        "(DEPRECATED) Use --command-config instead.",
     ),
-    flag("all-topic-partitions", "Elect for all partitions that need it."),
+    flag("all-topic-partitions", "Run the election for all eligible partitions."),
     option(
         "bootstrap-server",
         "String: host:port",
-        "REQUIRED: brokers to ask first, host:port,..",
+        "REQUIRED: Bootstrap brokers, as a comma-separated list of host:port.",
     ),
     option(
         "command-config",
         "String: Config file",
-        "A file with settings of the client.",
+        "Client configuration file.",
     ),
     option(
         "election-type",
         "[PREFERRED,UNCLEAN]",
-        "REQUIRED: preferred elects the first copy of a partition, unclean any copy where none leads.",
+        "REQUIRED: preferred elects the preferred replica; unclean elects any replica if the partition has \
+         no leader.",
     ),
-    option("partition", "Integer: partition id", "The partition of --topic."),
+    option("partition", "Integer: partition id", "Partition of --topic."),
     option(
         "path-to-json-file",
         "String: Path to JSON file",
-        "A file with partitions: {\"partitions\": [{\"topic\": \"foo\", \"partition\": 1}]}",
+        "JSON file of partitions: {\"partitions\": [{\"topic\": \"foo\", \"partition\": 1}]}",
     ),
-    option("topic", "String: topic name", "The topic of --partition."),
+    option("topic", "String: topic name", "Topic of --partition."),
 ];
 
 const TARGETS: [&str; 3] = ["topic", "all-topic-partitions", "path-to-json-file"];
@@ -123,7 +124,7 @@ fn in_json(text: &[u8]) -> Result<Vec<TopicPartition>, Misuse> {
     for item in items {
         let Some(partition) = partition(item) else {
             return Err(Misuse::plain(format!(
-                "`{item}` is no partition; expected topic and partition"
+                "invalid entry `{item}`: expected topic and partition"
             )));
         };
         if partitions.contains(&partition) {

@@ -11,7 +11,7 @@ use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script shows what partitions take in the log directories of brokers.",
+    about: "This script shows the disk usage of partitions in the log directories of brokers.",
     flags: &[OF_BROKERS, FLAGS],
     program: None,
     run,
@@ -23,7 +23,7 @@ const FLAGS: &[Flag] = &[
         "String: Broker list",
         "Only these brokers, as 1,2,3.",
     ),
-    flag("describe", "REQUIRED: show the directories."),
+    flag("describe", "REQUIRED: Describe the log directories."),
     option("topic-list", "String: Topic list", "Only these topics, as a,b,c."),
 ];
 
@@ -41,7 +41,7 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
     };
     let topics: BTreeSet<&str> = items("topic-list").collect();
     let named: Result<BTreeSet<i32>, _> = items("broker-list").map(str::parse).collect();
-    let named = named.map_err(|_| Misuse::plain("--broker-list takes ids of brokers, as 1,2,3"))?;
+    let named = named.map_err(|_| Misuse::plain("--broker-list must be a list of broker ids, such as 1,2,3"))?;
     ask(parsed, async |client| {
         let nodes = client.describe_cluster().await?.nodes;
         let all: BTreeSet<i32> = nodes

@@ -12,7 +12,7 @@ use crate::commands::dev::now_ms;
 use crate::failure::Usage;
 use crate::output::{self, joined};
 
-/// Shows and changes the quorum of controllers.
+/// Describe and change the controller quorum.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-metadata-quorum")]
 pub(super) struct MetadataQuorum {
@@ -26,7 +26,7 @@ pub(super) struct MetadataQuorum {
 enum Command {
     /// Describe the metadata quorum info
     Describe(Describe),
-    /// Add the controller whose configuration --command-config names
+    /// Add the controller whose configuration file is given with --command-config
     AddController(controllers::AddController),
     /// Remove a controller
     RemoveController(controllers::RemoveController),
@@ -37,10 +37,10 @@ struct Describe {
     /// A short summary of the quorum
     #[arg(long)]
     status: bool,
-    /// How far each node is
+    /// Show the replication status of each node
     #[arg(long)]
     replication: bool,
-    /// Times as distances
+    /// Show times relative to now
     #[arg(long)]
     human_readable: bool,
 }

@@ -157,7 +157,7 @@ fn name_in(text: &str) -> Option<&'static str> {
 /// What is said under the name of a script that is not served.
 fn not_served(script: &str) -> anyhow::Error {
     let served = SERVED.map(|(name, _)| name).join(", ");
-    anyhow::anyhow!("{script} is not served yet; of Kafka's scripts this version serves {served}")
+    anyhow::anyhow!("{script} is not supported yet; this version supports these Kafka scripts: {served}")
 }
 
 impl Invocation {

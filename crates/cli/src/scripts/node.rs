@@ -14,7 +14,7 @@ use crate::failure;
 /// The flags of `kafka-server-start` that clap does not see.
 pub(crate) const SERVER_START_SHELL_FLAGS: [&str; 4] = ["--version", "-daemon", "-name", "-loggc"];
 
-/// Runs a node as Kafka's script does.
+/// Start a node, with the arguments of Kafka's script.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-server-start")]
 pub(super) struct ServerStart {
@@ -22,7 +22,7 @@ pub(super) struct ServerStart {
     args: ServerArgs,
 }
 
-/// Formats data directories as Kafka's script does.
+/// Format log directories, with the arguments of Kafka's script.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-storage")]
 pub(super) enum Storage {

@@ -163,7 +163,7 @@ fn header(cells: &[(usize, &str)]) -> anyhow::Result<Layout> {
         let column = column(name).with_context(|| format!("unknown column {name:?}; {EXPECTED}"))?;
         ensure!(
             !layout.values().any(|it| *it == column),
-            "column {name:?} repeats an earlier one"
+            "duplicate column {name:?}"
         );
         layout.insert(*at, column);
     }

@@ -11,20 +11,20 @@ use crate::commands::files::{Shape, plan_bytes_max};
 
 /// Flags that every script has.
 const COMMON: [Flag; 2] = [
-    flag("help", "Show what this script takes."),
-    flag("version", "Show the version of Kafka that is spoken."),
+    flag("help", "Print usage information."),
+    flag("version", "Print the compatible Kafka version."),
 ];
 
 /// Flags of scripts that ask a cluster.
 pub(crate) const BOOTSTRAP_SERVER: Flag = option(
     "bootstrap-server",
     "String: server to connect to",
-    "REQUIRED: brokers to ask first, host:port,..",
+    "REQUIRED: Bootstrap brokers, as a comma-separated list of host:port.",
 );
 pub(crate) const COMMAND_CONFIG: Flag = option(
     "command-config",
     "String: file",
-    "A file with settings of the client.",
+    "Client configuration file.",
 );
 
 /// Flags that Kafka has removed from several scripts, and that tutorials still use.
@@ -34,7 +34,7 @@ pub(crate) const THREADS: Flag = ignored(option("threads", "Integer", "Ignored: 
 pub(crate) const ZOOKEEPER: Flag = ignored(option(
     "zookeeper",
     "String",
-    "Ignored: name a broker with --bootstrap-server instead.",
+    "Ignored: use --bootstrap-server instead.",
 ));
 
 /// Those of scripts that ask brokers.
@@ -46,12 +46,12 @@ pub(crate) const OF_EITHER: &[Flag] = &[
     option(
         "bootstrap-controller",
         "String: controller to connect to",
-        "Controllers to ask, host:port,..",
+        "Bootstrap controllers, as a comma-separated list of host:port.",
     ),
     option(
         "bootstrap-server",
         "String: server to connect to",
-        "Brokers to ask first, host:port,..",
+        "Bootstrap brokers, as a comma-separated list of host:port.",
     ),
 ];
 
@@ -149,7 +149,7 @@ pub(crate) const fn ignored(flag: Flag) -> Flag {
 impl Flag {
     fn description(&self) -> String {
         match self.removed {
-            Some(Removed::ReplacedBy(successor)) => format!("The old name of --{successor}."),
+            Some(Removed::ReplacedBy(successor)) => format!("Former name of --{successor}."),
             _ => self.help.to_owned(),
         }
     }
@@ -495,12 +495,12 @@ mod tests {
         let expected = "\
 Option                                   Description
 ------                                   -----------
---help                                   Show what this script takes.
+--help                                   Print usage information.
 --list                                   List.
 --state [String]                         The state.
 --topic <String: topic>                  The topic, of which there is much to say, so that this line
                                          is broken.
---version                                Show the version of Kafka that is spoken.
+--version                                Print the compatible Kafka version.
 ";
         assert_eq!(usage, expected);
     }

@@ -66,7 +66,7 @@ impl DatePattern {
                 }
                 letter if letter.is_ascii_alphabetic() => {
                     return Err(Misuse::plain(format!(
-                        "Illegal pattern character '{letter}': only y, M, d, H, m, s and S are known here"
+                        "Illegal pattern character '{letter}': only y, M, d, H, m, s and S are supported"
                     )));
                 }
                 letter => pieces.push(Piece::Text(letter.to_string())),

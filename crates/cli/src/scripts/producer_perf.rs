@@ -30,73 +30,74 @@ const FLAGS: &[Flag] = &[
     option(
         "bootstrap-server",
         "BOOTSTRAP-SERVER",
-        "Brokers to ask first, host:port,..",
+        "Bootstrap brokers, as a comma-separated list of host:port.",
     ),
-    option("topic", "TOPIC", "REQUIRED: produce records to this topic."),
-    option("num-records", "NUM-RECORDS", "REQUIRED: how many records."),
+    option("topic", "TOPIC", "REQUIRED: Topic to produce to."),
+    option("num-records", "NUM-RECORDS", "REQUIRED: Number of records."),
     option(
         "payload-delimiter",
         "PAYLOAD-DELIMITER",
-        "What stands between the payloads of --payload-file (default: \\n).",
+        "Delimiter between the payloads in --payload-file (default: \\n).",
     ),
     option(
         "throughput",
         "THROUGHPUT",
-        "REQUIRED: records a second, about; -1 for as many as can be.",
+        "REQUIRED: Approximate records per second; -1 for no limit.",
     ),
     several(
         "producer-props",
         "PROP-NAME=PROP-VALUE ..",
-        "(DEPRECATED) The old name of --command-property.",
+        "(DEPRECATED) Use --command-property instead.",
     ),
     several(
         "command-property",
         "PROP-NAME=PROP-VALUE ..",
-        "Settings of the producer, such as linger.ms=10 batch.size=32768. They win over those of --command-config.",
+        "Producer configuration properties, such as linger.ms=10 batch.size=32768. They override \
+         --command-config.",
     ),
     option(
         "producer.config",
         "CONFIG-FILE",
-        "(DEPRECATED) The old name of --command-config.",
+        "(DEPRECATED) Use --command-config instead.",
     ),
     option(
         "command-config",
         "CONFIG-FILE",
-        "A file with settings of the producer.",
+        "Producer configuration file.",
     ),
-    flag("print-metrics", "Print metrics of the producer at the end."),
+    flag("print-metrics", "Print producer metrics at the end."),
     option(
         "transactional-id",
         "TRANSACTIONAL-ID",
-        "Send in transactions, under this id; it wins over transactional.id (default with --transaction-duration-ms: \
+        "Use transactions with this id; overrides transactional.id (default with --transaction-duration-ms: \
          performance-producer- and a random id).",
     ),
     option(
         "transaction-duration-ms",
         "TRANSACTION-DURATION",
-        "Send in transactions, each committed at this age (default with a transactional id: 3000).",
+        "Use transactions, and commit each after this many ms (default with a transactional id: 3000).",
     ),
     option(
         "warmup-records",
         "WARMUP-RECORDS",
-        "So many first records do not count in the line about the steady state (default: 0).",
+        "Number of initial records to exclude from the steady-state summary (default: 0).",
     ),
     option(
         "reporting-interval",
         "INTERVAL-MS",
-        "How often progress is told (default: 5000).",
+        "Interval between progress reports, in ms (default: 5000).",
     ),
     option(
         "record-size",
         "RECORD-SIZE",
-        "The bytes of each record: this, or one of the two next.",
+        "Record size in bytes. Give exactly one of --record-size, --payload-file and --payload-monotonic.",
     ),
     option(
         "payload-file",
         "PAYLOAD-FILE",
-        "A UTF-8 text file with payloads, of which each record has one.",
+        "UTF-8 text file of payloads; each record uses one of them.",
     ),
-    flag("payload-monotonic", "Payloads are numbers that rise."),
+    flag("payload-monotonic", "Use monotonically increasing integers as payloads."),
     BROKER_LIST,
     THREADS,
     replaced("messages", "num-records"),
@@ -321,7 +322,7 @@ fn read_payloads(file: &str, delimiter: &str) -> anyhow::Result<Payload> {
     // Kafka keeps empty payloads at the end, which `split` would drop without a last character.
     let text = format!("{}\0", String::from_utf8_lossy(&bytes));
     let delimiter = text::regex::java(delimiter)
-        .map_err(|error| Misuse::plain(format!("--payload-delimiter is no regular expression: {error}")))?;
+        .map_err(|error| Misuse::plain(format!("--payload-delimiter is not a valid regular expression: {error}")))?;
     let mut values: Vec<Vec<u8>> = delimiter
         .split(&text)?
         .into_iter()

@@ -18,7 +18,7 @@ use crate::output;
 use crate::times::Moment;
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script sees to it that all replicas of some topics have the same records.",
+    about: "This script verifies that all replicas of a set of topics have the same records.",
     flags: &[FLAGS],
     program: None,
     run,
@@ -28,33 +28,33 @@ const FLAGS: &[Flag] = &[
     option(
         "broker-list",
         "String: hostname:port,...,hostname:port",
-        "REQUIRED: brokers to ask first.",
+        "REQUIRED: Bootstrap brokers.",
     ),
     COMMAND_CONFIG,
     option(
         "fetch-size",
         "Integer: bytes",
-        "How much is read of a partition at once. (default: 1048576)",
+        "Maximum bytes per partition in a fetch. (default: 1048576)",
     ),
     option(
         "max-wait-ms",
         "Integer: ms",
-        "The pause when nothing is new. (default: 1000)",
+        "Time to wait when there are no new records. (default: 1000)",
     ),
     option(
         "report-interval-ms",
         "Long: ms",
-        "How often the lag is told. (default: 30000)",
+        "Interval between lag reports. (default: 30000)",
     ),
     option(
         "time",
         "Long: timestamp/-1(latest)/-2(earliest)",
-        "Where to begin. (default: -1)",
+        "Timestamp of the initial offsets. (default: -1)",
     ),
     option(
         "topics-include",
         "String: Java regex (String)",
-        "The topics. (default: .*)",
+        "Topics to verify. (default: .*)",
     ),
     replaced("topic-white-list", "topics-include"),
 ];

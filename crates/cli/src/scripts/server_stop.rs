@@ -8,14 +8,14 @@ use broker::config::Given;
 use clap::Parser;
 use rustix::process::{Pid, Signal, kill_process};
 
-/// Stops the nodes that this binary runs from a server.properties file.
+/// Stop the nodes that this binary started from a server.properties file.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-server-stop")]
 pub(super) struct ServerStop {
-    /// Only the node whose file has this node.id; comes before --process-role
+    /// Stop only the node with this node.id; takes precedence over --process-role
     #[arg(long)]
     node_id: Option<String>,
-    /// Only nodes whose file has exactly these process.roles
+    /// Stop only nodes with exactly these process.roles
     #[arg(long)]
     process_role: Option<String>,
 }
@@ -42,7 +42,7 @@ pub(super) fn run(script: ServerStop) -> anyhow::Result<()> {
     anyhow::ensure!(!nodes.is_empty(), "No kafka server to stop");
     nodes.into_iter().try_for_each(|pid| {
         kill_process(pid, Signal::TERM)
-            .with_context(|| format!("process {} cannot be stopped", pid.as_raw_nonzero()))
+            .with_context(|| format!("cannot stop process {}", pid.as_raw_nonzero()))
     })
 }
 

@@ -18,7 +18,7 @@ use super::options::{Flag, Misuse, OF_BROKERS, Parsed, Script, flag, option};
 use crate::output::{self, dash};
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script lists and describes share groups, deletes them and their offsets, and moves them.",
+    about: "This script lists, describes and deletes share groups, and resets or deletes their offsets.",
     flags: &[OF_BROKERS, OF_GROUPS, OF_READERS, FLAGS],
     program: None,
     run,
@@ -26,18 +26,18 @@ pub(super) const SCRIPT: Script = Script {
 
 const FLAGS: &[Flag] = &[
     flag("all-groups", "All share groups."),
-    flag("delete-offsets", "Delete a group's offsets of whole topics."),
+    flag("delete-offsets", "Delete a group's offsets for entire topics."),
     option(
         "group",
         "String: share group",
-        "The group. Several times for several.",
+        "Group id. Repeatable.",
     ),
     flag("list", "List share groups."),
-    flag("to-current", "Move to where the group starts."),
+    flag("to-current", "Reset offsets to the current start offsets."),
     option(
         "topic",
         "String: topic",
-        "The topic; to be moved, some of its partitions as topic:0,1. Several times for several.",
+        "Topic; with --reset-offsets, optionally with partitions as topic:0,1. Repeatable.",
     ),
 ];
 

@@ -21,7 +21,8 @@ use super::options::{COMMAND_CONFIG, Flag, Misuse, Parsed, Script, flag, option}
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script lists and describes streams groups, deletes them, their offsets and their internal topics, and moves them.",
+    about: "This script lists, describes and deletes streams groups, resets or deletes their offsets, and \
+         deletes their internal topics.",
     flags: &[OF_GROUPS, FLAGS],
     program: None,
     run,
@@ -31,57 +32,58 @@ const FLAGS: &[Flag] = &[
     flag("all-groups", "All streams groups."),
     flag(
         "all-input-topics",
-        "With --reset-offsets or --delete-offsets: all source topics the group has offsets of.",
+        "With --reset-offsets or --delete-offsets: all source topics for which the group has committed \
+         offsets.",
     ),
     option(
         "bootstrap-server",
         "String: server",
-        "REQUIRED: brokers to ask first, host:port,..",
+        "REQUIRED: Bootstrap brokers, as a comma-separated list of host:port.",
     ),
-    option("by-duration", "String: PnDTnHnMnS", "Move to so long ago."),
+    option("by-duration", "String: PnDTnHnMnS", "Reset offsets to this duration before now."),
     COMMAND_CONFIG,
     flag(
         "delete-all-internal-topics",
-        "With --delete or --reset-offsets: delete changelogs and repartition topics.",
+        "With --delete or --reset-offsets: delete all changelog and repartition topics.",
     ),
     option(
         "delete-internal-topic",
         "String: topic",
-        "With --reset-offsets: delete this one. Several times for several.",
+        "With --reset-offsets: delete this internal topic. Repeatable.",
     ),
-    flag("delete-offsets", "Delete a group's offsets of topics."),
+    flag("delete-offsets", "Delete a group's offsets for the given topics."),
     flag(
         "describe",
-        "Show how far groups are, or their members, state or topology.",
+        "Describe the offsets and lag, members, state or topology of groups.",
     ),
     option(
         "from-file",
         "String: file",
-        "Move to the offsets that --export printed.",
+        "Reset offsets to the values in a CSV file from --export.",
     ),
     option(
         "group",
         "String: streams group",
-        "The group. Several times for several.",
+        "Group id. Repeatable.",
     ),
     option(
         "input-topic",
         "String: topic",
-        "A source topic, or some of its partitions as topic:0,1. Several times for several.",
+        "Source topic, optionally with partitions as topic:0,1. Repeatable.",
     ),
     flag("list", "List streams groups."),
-    flag("members", "With --describe: the members and their tasks."),
-    flag("offsets", "With --describe: the lag; also without this."),
-    option("shift-by", "Long: records", "Move so many records on, or back."),
+    flag("members", "With --describe: show the members and their tasks."),
+    flag("offsets", "With --describe: show the lag (the default)."),
+    option("shift-by", "Long: records", "Shift offsets by this number, which may be negative."),
     option(
         "timeout",
         "Long: ms",
-        "How long a request may take (default: 30000).",
+        "Request timeout (default: 30000).",
     ),
-    flag("to-current", "Move to where the group is."),
+    flag("to-current", "Reset offsets to the current offsets."),
     flag(
         "topology",
-        "With --describe: the processors, where the broker keeps them.",
+        "With --describe: show the topology, if the broker stores it.",
     ),
 ];
 
@@ -129,7 +131,7 @@ fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {
         ),
         (
             action == "delete" && has_topics,
-            "deletes whole groups: it takes no topics",
+            "deletes entire groups and does not accept topics",
         ),
         (
             action == "delete-offsets" && !(has_topics && parsed.all("group").len() == 1),
@@ -137,7 +139,7 @@ fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {
         ),
         (
             count(&["execute", "dry-run"]) > usize::from(resets),
-            "takes [execute] or [dry-run] only to reset, and only one",
+            "accepts only one of [execute] and [dry-run], and only with [reset-offsets]",
         ),
         (
             resets && count(&["execute", "dry-run"]) == 0,
@@ -151,7 +153,7 @@ fn check(parsed: &Parsed, action: &str) -> Result<(), Misuse> {
             !resets
                 && (parsed.has("delete-internal-topic")
                     || action != "delete" && parsed.has("delete-all-internal-topics")),
-            "does not delete such internal topics",
+            "does not support this option for deleting internal topics",
         ),
     ];
     if let Some((_, mistake)) = mistakes.iter().find(|(is_made, _)| *is_made) {
@@ -191,7 +193,7 @@ fn internal_topics(streams: &StreamsGroupDescription) -> Vec<String> {
     let (own, others) = views::groups::streams::internal_topics(streams);
     let id = &streams.group.id;
     for name in others {
-        eprintln!("The topic '{name}' is not named as an internal one of group '{id}', and is kept.");
+        eprintln!("The topic '{name}' is not an internal topic of group '{id}' and was not deleted.");
     }
     own
 }

@@ -28,15 +28,15 @@ pub(super) const SCRIPT: Script = Script {
 };
 
 const FLAGS: &[Flag] = &[
-    flag("alter", "Give topics more partitions."),
+    flag("alter", "Increase the number of partitions."),
     flag(
         "at-min-isr-partitions",
-        "Describe only partitions with as few in-sync copies as they may have.",
+        "Describe only partitions whose ISR size equals min.insync.replicas.",
     ),
     option(
         "config",
         "String: name=value",
-        "With --create: a setting of the topic. Several times for several.",
+        "With --create: a topic configuration override. Repeatable.",
     ),
     flag("create", "Create a topic."),
     flag("delete", "Delete topics."),
@@ -45,43 +45,43 @@ const FLAGS: &[Flag] = &[
         "String: name",
         "Not supported since Kafka 4.0; use kafka-configs.",
     ),
-    flag("describe", "Show topics and their partitions."),
-    flag("exclude-internal", "Leave the broker's own topics out."),
+    flag("describe", "Describe topics and their partitions."),
+    flag("exclude-internal", "Exclude internal topics."),
     flag(
         "if-exists",
         "Succeed when a topic to alter, delete or describe does not exist.",
     ),
     flag("if-not-exists", "Succeed when a topic to create exists."),
-    flag("list", "List the names of topics."),
+    flag("list", "List topic names."),
     option(
         "partition-size-limit-per-response",
         "Integer: partitions",
-        "How many partitions the broker describes in one answer.",
+        "Maximum number of partitions in one describe response.",
     ),
     option(
         "partitions",
         "Integer: # of partitions",
-        "How many partitions a topic is created with, or altered to.",
+        "Number of partitions, for --create or --alter.",
     ),
     option(
         "replica-assignment",
         "String: 1:2,2:3",
-        "The brokers of each partition's copies: colons inside, commas between partitions.",
+        "Broker ids of each partition's replicas: colons between replicas, commas between partitions.",
     ),
     option(
         "replication-factor",
-        "Integer: copies",
-        "How many copies of each partition.",
+        "Integer: replication factor",
+        "Number of replicas of each partition.",
     ),
     option(
         "topic",
         "String: topic",
-        "The topic; except for --create, a regular expression.",
+        "Topic name; a regular expression except with --create.",
     ),
     option("topic-id", "String: topic-id", "Describe the topic with this id."),
     flag(
         "topics-with-overrides",
-        "Describe only topics with settings of their own.",
+        "Describe only topics with configuration overrides.",
     ),
     flag(
         "unavailable-partitions",
@@ -89,7 +89,7 @@ const FLAGS: &[Flag] = &[
     ),
     flag(
         "under-min-isr-partitions",
-        "Describe only partitions with too few in-sync copies.",
+        "Describe only partitions whose ISR size is below min.insync.replicas.",
     ),
     flag(
         "under-replicated-partitions",
@@ -274,7 +274,7 @@ fn assignments(parsed: &Parsed) -> Result<Vec<Vec<i32>>, Misuse> {
         let ids = partition.split(':').map(|id| id.trim().parse::<i32>());
         ids.collect::<Result<Vec<i32>, _>>().map_err(|_| {
             Misuse::plain(format!(
-                "`{partition}` does not name brokers; expected ids with colons between"
+                "invalid replica assignment `{partition}`: expected broker ids separated by colons"
             ))
         })
     };

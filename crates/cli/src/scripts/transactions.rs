@@ -12,7 +12,7 @@ use crate::commands::transaction::IDLE_MINUTES;
 use crate::failure::Usage;
 use crate::output::{self, joined};
 
-/// Shows transactions and producers, finds transactions that hang, and aborts them.
+/// Describe transactions and producers, and find and abort hanging transactions.
 #[derive(Debug, Parser)]
 #[command(name = "kafka-transactions")]
 pub(super) struct Transactions {
@@ -24,37 +24,37 @@ pub(super) struct Transactions {
 
 #[derive(Debug, Subcommand)]
 enum Command {
-    /// Name the transactional ids
+    /// List transactional ids
     List {
-        /// Only transactions that began more than so many milliseconds ago; all with a number below 0
+        /// Only transactions running longer than this many milliseconds; negative for all
         #[arg(long, allow_negative_numbers = true)]
         duration_filter: Option<i64>,
         /// Only ids that this regular expression matches
         #[arg(long)]
         transactional_id_pattern: Option<String>,
     },
-    /// Show what the coordinator knows of a transactional id
+    /// Describe the state of a transactional id
     Describe {
-        /// The id
+        /// Transactional id
         #[arg(long)]
         transactional_id: String,
     },
-    /// Show what a partition knows of its producers
+    /// Describe the active producers of a partition
     DescribeProducers {
-        /// Ask this broker's replica instead of the leader
+        /// Query this broker's replica instead of the leader
         #[arg(long)]
         broker_id: Option<i32>,
         #[command(flatten)]
         place: Place,
     },
-    /// Abort a transaction that hangs in a partition
+    /// Abort a hanging transaction in a partition
     Abort(Abort),
-    /// Find transactions that are open in a partition and that no coordinator will end
+    /// Find hanging transactions: open in a partition, but not tracked by a coordinator
     FindHanging(FindHanging),
-    /// Abort whatever a transactional id has open, and shut its producer out
+    /// Abort the open transaction of a transactional id and fence its producer
     #[command(name = "forceTerminateTransaction")]
     ForceTerminate {
-        /// The id
+        /// Transactional id
         #[arg(long = "transactionalId")]
         id: String,
     },
@@ -62,10 +62,10 @@ enum Command {
 
 #[derive(Debug, Args)]
 struct Place {
-    /// The topic
+    /// Topic name
     #[arg(long)]
     topic: String,
-    /// Its partition
+    /// Partition number
     #[arg(long)]
     partition: i32,
 }
@@ -80,32 +80,32 @@ impl Place {
 struct Abort {
     #[command(flatten)]
     place: Place,
-    /// Where the transaction begins
+    /// Start offset of the transaction
     #[arg(long)]
     start_offset: Option<i64>,
-    /// Instead of --start-offset: its producer
+    /// Producer id, instead of --start-offset
     #[arg(long)]
     producer_id: Option<i64>,
     /// With --producer-id: the producer's epoch
     #[arg(long)]
     producer_epoch: Option<i16>,
-    /// With --producer-id: the epoch of its coordinator
+    /// With --producer-id: the coordinator epoch
     #[arg(long, allow_negative_numbers = true)]
     coordinator_epoch: Option<i32>,
 }
 
 #[derive(Debug, Args)]
 struct FindHanging {
-    /// Only in the replicas of this broker
+    /// Search only the replicas on this broker
     #[arg(long, required_unless_present = "topic")]
     broker_id: Option<i32>,
-    /// Only those that were last written to more than so many minutes ago
+    /// Only transactions last written to more than this many minutes ago
     #[arg(long, default_value_t = IDLE_MINUTES)]
     max_transaction_timeout: u32,
-    /// Only in this topic
+    /// Search only this topic
     #[arg(long)]
     topic: Option<String>,
-    /// Only in this partition of it
+    /// Search only this partition of --topic
     #[arg(long, requires = "topic")]
     partition: Option<i32>,
 }
@@ -181,7 +181,7 @@ async fn abort(client: &Client, flags: &Abort) -> anyhow::Result<()> {
     ) {
         (Some(offset), ..) => match open_at(client, &partition, offset).await? {
             Some(producer) => producer.abort_marker(),
-            None => anyhow::bail!("no open transaction begins at offset {offset} of {partition}"),
+            None => anyhow::bail!("no open transaction starts at offset {offset} of {partition}"),
         },
         (None, Some(producer_id), Some(producer_epoch), Some(coordinator_epoch)) => AbortMarker {
             producer_id,
@@ -189,7 +189,8 @@ async fn abort(client: &Client, flags: &Abort) -> anyhow::Result<()> {
             coordinator_epoch,
         },
         _ => {
-            let text = "name the transaction by --start-offset, or by --producer-id, --producer-epoch and --coordinator-epoch";
+            let text = "specify the transaction with --start-offset, or with --producer-id, --producer-epoch and \
+                 --coordinator-epoch";
             return Err(Usage(text.to_owned()).into());
         }
     };

@@ -10,7 +10,7 @@ use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
 impl Client {
-    /// The rules that a filter means, in their order.
+    /// Returns the ACLs that match the filter, sorted.
     pub async fn describe_acls(&self, filter: &Filter) -> Result<Vec<Rule>, ClientError> {
         let filter = on_wire(filter);
         let request = DescribeAclsRequest {
@@ -37,8 +37,8 @@ impl Client {
         .await
     }
 
-    /// Adds rules; one that is there already is no error. It fails with the first that is refused, and others may have
-    /// been added then.
+    /// Creates ACLs. An ACL that already exists is not an error. Fails with the first rejected ACL, in which
+    /// case others may have been created.
     pub async fn create_acls(&self, rules: &[Rule]) -> Result<(), ClientError> {
         let creation = |rule: &Rule| AclCreation {
             resource_type: rule.resource_type.code(),
@@ -52,19 +52,19 @@ impl Client {
         let request = CreateAclsRequest {
             creations: rules.iter().map(creation).collect(),
         };
-        self.administer("adding ACLs", &request, |response| {
+        self.administer("creating ACLs", &request, |response| {
             let mut results = response.results.iter();
             results.try_for_each(|result| changed(result.error_code, result.error_message.as_deref()))
         })
         .await
     }
 
-    /// Removes the rules that any of the filters means, and yields them. It fails as [`Client::create_acls`] does.
+    /// Deletes the ACLs that match any of the filters, and returns them. Fails like [`Client::create_acls`].
     pub async fn delete_acls(&self, filters: &[Filter]) -> Result<Vec<Rule>, ClientError> {
         let request = DeleteAclsRequest {
             filters: filters.iter().map(on_wire).collect(),
         };
-        self.administer("removing ACLs", &request, |response| {
+        self.administer("deleting ACLs", &request, |response| {
             let mut rules = Vec::new();
             for result in &response.filter_results {
                 changed(result.error_code, result.error_message.as_deref())?;
@@ -89,7 +89,7 @@ fn changed(code: i16, message: Option<&str>) -> Result<(), BrokerError> {
 fn unknown_rule() -> BrokerError {
     BrokerError {
         code: ErrorCode::UnknownServerError,
-        message: Some("the cluster has a rule of a kind that this client does not know".to_owned()),
+        message: Some("the cluster returned an ACL of a type that this client does not support".to_owned()),
     }
 }
 

@@ -7,28 +7,29 @@ use crate::admin::{ConfigChange, ConfigResource, CreateMode, checked};
 use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 
-/// What one broker knows of balancing.
+/// The state of partition balancing, as one broker reports it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BalancingDescription {
-    /// The brokers of the cluster that are drained.
+    /// The ids of the brokers that are marked for draining.
     pub draining: Vec<i32>,
-    /// What the balancer does, as the rest of a sentence that begins with it; `None` where another broker balances.
+    /// The balancer's status, as the rest of a sentence that starts with "the balancer"; `None` if the
+    /// balancer runs on another broker.
     pub state: Option<String>,
-    /// What a sync has lately taken in this broker's slowest directory, in microseconds.
+    /// The recent fsync latency of this broker's slowest log directory, in microseconds.
     pub sync_time_us: Option<u64>,
 }
 
-/// Whether a broker is to give away what it holds.
+/// Whether to start or stop draining a broker of its replicas.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Drain {
-    /// It is.
+    /// Start draining.
     Begin,
-    /// Not any more.
+    /// Stop draining.
     End,
 }
 
 impl Client {
-    /// Asks one broker, once.
+    /// Returns the balancing state that one broker reports. Does not retry.
     pub async fn describe_balancing(&self, broker: i32) -> Result<BalancingDescription, ClientError> {
         let request = DescribeLogDirsRequest {
             topics: Some(Vec::new()),
@@ -36,7 +37,7 @@ impl Client {
         };
         let connection = self.to_broker(broker, Use::Calls).await?;
         let response = connection.call(&request, self.config().request_timeout).await?;
-        checked("asking for the balancer", response.error_code)?;
+        checked("describing the balancer", response.error_code)?;
         Ok(BalancingDescription {
             state: Some(response.balancer_state.to_string()).filter(|state| !state.is_empty()),
             sync_time_us: u64::try_from(response.sync_time_us).ok(),
@@ -44,7 +45,8 @@ impl Client {
         })
     }
 
-    /// Sets or removes `broker.drain.enable` by way of any broker: the one that is meant may be dead.
+    /// Sets or deletes `broker.drain.enable` for a broker. The request goes to any broker, so the target may
+    /// be offline.
     pub async fn drain_broker(&self, broker: i32, drain: Drain) -> Result<(), ClientError> {
         let change = match drain {
             Drain::Begin => ConfigChange::Set("true".to_owned()),

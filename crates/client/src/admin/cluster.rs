@@ -12,23 +12,23 @@ use crate::metadata::Broker;
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
 
-/// A cluster.
+/// A description of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterDescription {
-    /// Its id.
+    /// The cluster id.
     pub id: String,
-    /// The broker that takes administrative requests.
+    /// The id of the broker that accepts admin requests.
     pub controller: Option<i32>,
-    /// Its brokers, by ascending id; its controllers for a client that was given controllers.
+    /// The brokers, sorted by id; the controllers if the client uses `bootstrap.controllers`.
     pub nodes: Vec<ClusterNode>,
 }
 
-/// A broker and whether it serves.
+/// A broker and its fencing state.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterNode {
     /// The broker.
     pub broker: Broker,
-    /// Whether it is registered, but may not lead anything.
+    /// Whether the broker is fenced: registered, but not eligible to lead partitions.
     pub is_fenced: bool,
 }
 
@@ -66,7 +66,7 @@ impl Client {
         .await
     }
 
-    /// Which versions of which APIs a node serves.
+    /// Returns the API versions that a node supports.
     pub async fn api_versions(&self, node: &Broker) -> Result<Versions, ClientError> {
         let connection = self.to_address(&node.address(), Use::Calls).await?;
         Ok(connection.versions().clone())
@@ -81,10 +81,10 @@ impl Client {
             .find(|node| Some(node.broker.id) == cluster.controller);
         active
             .map(|node| node.broker.address())
-            .ok_or_else(|| ClientError::Unreachable("the cluster has no active controller at present".into()))
+            .ok_or_else(|| ClientError::Unreachable("the cluster has no active controller".into()))
     }
 
-    /// Has the cluster forget a broker that will not come back.
+    /// Unregisters a broker that has been removed permanently.
     pub async fn unregister_broker(&self, id: i32) -> Result<(), ClientError> {
         let request = UnregisterBrokerRequest { broker_id: id };
         self.administer(&format!("unregistering broker {id}"), &request, |response| {

@@ -17,20 +17,20 @@ use crate::client::{Client, Use};
 use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};
 
-/// Something that has settings.
+/// A resource that has a configuration.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum ConfigResource {
     /// A topic, by name.
     Topic(String),
     /// A broker, by id.
     Broker(i32),
-    /// All brokers that have nothing else of their own.
+    /// The cluster-wide default for brokers.
     AllBrokers,
-    /// What a broker logs.
+    /// The loggers of a broker, by broker id.
     Loggers(i32),
-    /// A group, by name.
+    /// A group, by group id.
     Group(String),
-    /// A subscription to client metrics, by name.
+    /// A client metrics subscription, by name.
     ClientMetrics(String),
 }
 
@@ -100,33 +100,34 @@ impl fmt::Display for ConfigResource {
             ConfigResource::Topic(name) => write!(f, "topic {name}"),
             ConfigResource::Broker(id) => write!(f, "broker {id}"),
             ConfigResource::AllBrokers => f.write_str("all brokers"),
-            ConfigResource::Loggers(id) => write!(f, "the log of broker {id}"),
+            ConfigResource::Loggers(id) => write!(f, "loggers of broker {id}"),
             ConfigResource::Group(name) => write!(f, "group {name}"),
             ConfigResource::ClientMetrics(name) => write!(f, "client metrics {name}"),
         }
     }
 }
 
-/// Where a value comes from.
+/// The source of a configuration value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigSource {
-    /// Set for the topic.
+    /// A topic override.
     Topic,
-    /// Set for the broker while it ran.
+    /// Dynamic configuration of one broker.
     Broker,
-    /// Set for all brokers: by an administrator, or by the controller itself, as `min.insync.replicas` is.
+    /// The dynamic cluster-wide default, set by an administrator or, like `min.insync.replicas`, by the
+    /// controller.
     AllBrokers,
-    /// The broker's file, or its environment.
+    /// Static broker configuration, from the properties file or the environment.
     File,
-    /// Built in.
+    /// The default value.
     Default,
-    /// Set for the broker's log, until it starts again.
+    /// Dynamic logger configuration, which lasts until the broker restarts.
     Logger,
-    /// Set for the subscription.
+    /// Dynamic configuration of a client metrics subscription.
     ClientMetrics,
-    /// Set for the group.
+    /// Dynamic configuration of a group.
     Group,
-    /// A later broker knows.
+    /// A source that this client does not recognize.
     Unknown,
 }
 
@@ -145,7 +146,7 @@ impl ConfigSource {
         }
     }
 
-    /// In words.
+    /// Returns a human-readable name for the source.
     pub fn words(self) -> &'static str {
         match self {
             ConfigSource::Topic => "topic",
@@ -161,14 +162,14 @@ impl ConfigSource {
     }
 }
 
-/// A setting that a layer has, and perhaps another one hides.
+/// The value of a configuration key at one source, which a source of higher precedence may override.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigSynonym {
-    /// Its name: a broker may have another one for what a topic sets.
+    /// The key. The broker key can differ from the topic key that it is a synonym of.
     pub name: String,
-    /// Its value; `None` for what is secret.
+    /// The value; `None` if it is sensitive.
     pub value: Option<String>,
-    /// Whose it is.
+    /// The source of the value.
     pub source: ConfigSource,
 }
 
@@ -182,27 +183,27 @@ impl From<DescribeConfigsSynonym> for ConfigSynonym {
     }
 }
 
-/// One setting.
+/// A configuration key and its value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigEntry {
-    /// Its name.
+    /// The configuration key.
     pub name: String,
-    /// Its value; `None` for none, and for what is secret.
+    /// The value; `None` if it is unset or sensitive.
     pub value: Option<String>,
-    /// Where the value comes from.
+    /// The source of the value.
     pub source: ConfigSource,
-    /// Whether it is secret.
+    /// Whether the value is sensitive, such as a password.
     pub is_sensitive: bool,
-    /// Whether only a restart changes it.
+    /// Whether changing the value requires a restart.
     pub is_read_only: bool,
-    /// Every layer that has a value, the one that holds first; where they were asked for.
+    /// The value at each source, in order of precedence. Empty unless requested with [`ConfigDetail`].
     pub synonyms: Vec<ConfigSynonym>,
-    /// What it does; where that was asked for, and the broker says it.
+    /// The description of the key, if it was requested and the broker provides it.
     pub documentation: Option<String>,
 }
 
 impl ConfigEntry {
-    /// Whether the value is the built-in one.
+    /// Returns whether the value is the default.
     pub fn is_default(&self) -> bool {
         self.source == ConfigSource::Default
     }
@@ -222,27 +223,27 @@ impl From<DescribeConfigsResourceResult> for ConfigEntry {
     }
 }
 
-/// How much is told of settings.
+/// The level of detail for [`Client::describe_configs`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConfigDetail {
-    /// What holds.
+    /// The effective values.
     Values,
-    /// And what that hides.
+    /// The values and their synonyms.
     Synonyms,
-    /// And what each setting does.
+    /// The values, their synonyms and the description of each key.
     Documentation,
 }
 
-/// What becomes of a setting.
+/// An operation on a configuration key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConfigChange {
-    /// It has this value.
+    /// Set the value.
     Set(String),
-    /// It is set no more.
+    /// Delete the override.
     Delete,
-    /// A list gets these items, separated by commas.
+    /// Append these comma-separated items to a list.
     Append(String),
-    /// A list loses these.
+    /// Remove these comma-separated items from a list.
     Subtract(String),
 }
 
@@ -258,8 +259,10 @@ impl ConfigChange {
 }
 
 impl Client {
-    /// All settings of some resources, by the resource's name. Of brokers and their logs there can be only one, which is
-    /// asked itself; one that the cluster does not have is an error at once.
+    /// Returns the configuration of each resource, by resource name.
+    ///
+    /// A call can include at most one broker or logger resource, because the request goes to that broker.
+    /// Fails immediately if the broker is not in the cluster.
     pub async fn describe_configs(
         &self,
         resources: &[ConfigResource],
@@ -298,7 +301,8 @@ impl Client {
         .await
     }
 
-    /// Changes settings of one resource, all or none. With `ValidateOnly` nothing changes, but the answer is the same.
+    /// Incrementally alters the configuration of one resource, atomically. With `ValidateOnly`, returns the
+    /// same result without changing anything.
     pub async fn alter_configs(
         &self,
         resource: &ConfigResource,
@@ -309,7 +313,8 @@ impl Client {
             .await
     }
 
-    /// The same for a client that was given controllers, and means a broker: the active controller is asked in its place.
+    /// Like [`Client::alter_configs`], but sends the request for a broker resource to the active controller.
+    /// For clients that use `bootstrap.controllers`.
     pub async fn alter_configs_by_controller(
         &self,
         resource: &ConfigResource,
@@ -327,7 +332,7 @@ impl Client {
         mode: CreateMode,
     ) -> Result<(), ClientError> {
         let request = resource.altering(changes, mode);
-        let what = format!("settings of {resource}");
+        let what = format!("altering the configuration of {resource}");
         let outcome = self.retry(&what, || async {
             let connection = match node {
                 Some(id) => self.to_node(id).await?,
@@ -349,10 +354,11 @@ impl Client {
         outcome.await?.map_err(|error| ClientError::broker(&what, error))
     }
 
-    /// The resources that settings can be asked of: all topics and brokers; groups and subscriptions that have some.
+    /// Lists the configuration resources: all topics and brokers, and the groups and client metrics
+    /// subscriptions that have a configuration.
     pub async fn list_config_resources(&self) -> Result<Vec<ConfigResource>, ClientError> {
         let request = ListConfigResourcesRequest::default();
-        self.ask_any("listing what has settings", &request, |response| {
+        self.ask_any("listing configuration resources", &request, |response| {
             BrokerError::check(response.error_code, None)?;
             let resources = response.config_resources.into_iter();
             let known = |it: wire::messages::list_config_resources::ConfigResource| {
@@ -378,7 +384,7 @@ impl Client {
             None => {
                 let ids: Vec<String> = nodes.keys().map(i32::to_string).collect();
                 Err(ClientError::refused(format!(
-                    "the cluster has no {kind} {id} at present; it has {}",
+                    "{kind} {id} not found in the cluster (available ids: {})",
                     ids.join(", ")
                 )))
             }

@@ -21,31 +21,32 @@ const SALT_BYTES: usize = 32;
 /// On whom it is tried whether a cluster takes keys.
 const TRIAL_USER: &str = "gracchus-trial-of-keys";
 
-/// What a cluster tells of a credential.
+/// A description of a SCRAM credential.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CredentialDescription {
-    /// The mechanism that it is for.
+    /// The SCRAM mechanism.
     pub mechanism: ScramMechanism,
-    /// How often the password was hashed.
+    /// The number of hash iterations.
     pub iterations: i32,
 }
 
-/// What is to become of a user's credential for one mechanism.
+/// A change to a user's SCRAM credential for one mechanism.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CredentialChange {
-    /// It is made, or replaced.
+    /// Create or replace the credential.
     Set {
         /// The password.
         password: Secret,
-        /// How often it is hashed.
+        /// The number of hash iterations.
         iterations: NonZeroU32,
     },
-    /// It goes.
+    /// Delete the credential.
     Delete,
 }
 
 impl Client {
-    /// The credentials of these users, or of all where none is named; `RESOURCE_NOT_FOUND` for one who has none.
+    /// Describes the SCRAM credentials of the given users, or of all users if `users` is empty. The result
+    /// for a user without credentials is `RESOURCE_NOT_FOUND`.
     pub async fn describe_credentials(
         &self,
         users: &[String],
@@ -56,7 +57,7 @@ impl Client {
         let request = DescribeUserScramCredentialsRequest {
             users: (!users.is_empty()).then(|| named.collect()),
         };
-        self.administer("describing users", &request, |response| {
+        self.administer("describing SCRAM credentials", &request, |response| {
             BrokerError::check(response.error_code, response.error_message.as_deref())
                 .map_err(|error| error.needing(Operation::Describe, Resource::CLUSTER))?;
             let users = response.results.iter();
@@ -67,7 +68,8 @@ impl Client {
         .await
     }
 
-    /// Changes credentials of one user. A cluster takes one change of a user at a time, and refuses more.
+    /// Alters the SCRAM credentials of one user. The cluster accepts one change per user in a request, and
+    /// rejects more.
     pub async fn alter_credentials(
         &self,
         user: &str,
@@ -90,8 +92,9 @@ impl Client {
         self.change_user(user, &request).await
     }
 
-    /// Gives a user a credential as another cluster has kept it, so that a password holds which nobody here knows. Only
-    /// Gracchus takes that; any other cluster is an error, and its user stays as it was.
+    /// Imports a SCRAM credential as another cluster stored it, so that the user keeps a password that the
+    /// caller does not know. Only Gracchus supports this; on any other cluster the call fails and the user is
+    /// unchanged.
     pub async fn import_credential(
         &self,
         user: &str,
@@ -130,7 +133,8 @@ impl Client {
                 self.alter_credentials(TRIAL_USER, &[(mechanism, CredentialChange::Delete)])
                     .await?;
                 Err(ClientError::refused(
-                    "this cluster takes no credential without its password: upgrade it, or set the password anew",
+                    "this cluster does not support importing SCRAM credentials; upgrade it, or set the \
+                     password again",
                 ))
             }
         }
@@ -141,7 +145,7 @@ impl Client {
         user: &str,
         request: &AlterUserScramCredentialsRequest,
     ) -> Result<(), ClientError> {
-        self.administer(&format!("changing user `{user}`"), request, |response| {
+        self.administer(&format!("altering the SCRAM credentials of user `{user}`"), request, |response| {
             let mut results = response.results.iter();
             results
                 .try_for_each(|result| BrokerError::check(result.error_code, result.error_message.as_deref()))
@@ -172,7 +176,7 @@ fn upserting(upsertion: ScramCredentialUpsertion) -> AlterUserScramCredentialsRe
 fn random_bytes() -> Result<Vec<u8>, ClientError> {
     let mut bytes = vec![0; SALT_BYTES];
     getrandom::fill(&mut bytes).map_err(|error| {
-        ClientError::refused(format!("the system gives no random bytes for a salt: {error}"))
+        ClientError::refused(format!("cannot generate a random salt: {error}"))
     })?;
     Ok(bytes)
 }
@@ -184,7 +188,7 @@ fn salted(
     iterations: NonZeroU32,
 ) -> Result<ScramCredentialUpsertion, ClientError> {
     if password.expose().is_empty() {
-        return Err(ClientError::refused("a password must not be empty"));
+        return Err(ClientError::refused("the password must not be empty"));
     }
     let salt = random_bytes()?;
     Ok(ScramCredentialUpsertion {

@@ -8,21 +8,21 @@ use wire::messages::elect_leaders::{ElectLeadersRequest, TopicPartitions};
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
-/// Who may be elected.
+/// The type of a leader election.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ElectionKind {
-    /// The first replica of the assignment, when it is in sync.
+    /// Elect the preferred replica, the first in the assignment, if it is in the ISR.
     Preferred = 0,
-    /// Any replica, where nobody leads: what the others had more is lost.
+    /// Elect any replica if the partition has no leader. Records that this replica lacks are lost.
     Unclean = 1,
 }
 
-/// What an election came to; `ELECTION_NOT_NEEDED` where the right one leads already.
+/// The election result for each partition; `ELECTION_NOT_NEEDED` if it already has the right leader.
 pub type ElectionOutcomes = BTreeMap<TopicPartition, Result<(), BrokerError>>;
 
 impl Client {
-    /// Elects leaders of partitions, or of all that need one when `partitions` is `None`; those that needed none are left
-    /// out of the answer then.
+    /// Elects leaders for the given partitions. If `partitions` is `None`, elects leaders for all partitions
+    /// that need an election, and omits the others from the result.
     pub async fn elect_leaders(
         &self,
         kind: ElectionKind,

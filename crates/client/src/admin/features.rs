@@ -9,30 +9,30 @@ use crate::admin::{CreateMode, Outcomes, checked};
 use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 
-/// What a node knows of the features.
+/// The supported and finalized features, as one node reports them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FeaturesDescription {
-    /// The levels that the node works with, from and to, by name.
+    /// The minimum and maximum level that the node supports, by feature name.
     pub supported: BTreeMap<String, (i16, i16)>,
-    /// The levels that the cluster uses. One that is not there counts as 0.
+    /// The finalized level of each feature. An absent feature has level 0.
     pub finalized: BTreeMap<String, i16>,
-    /// The offset of the metadata log at which that was so.
+    /// The metadata log offset at which these levels applied.
     pub epoch: Option<i64>,
 }
 
-/// Which way a level may go.
+/// The type of a feature update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FeatureChange {
-    /// Up.
+    /// Upgrade the level.
     Upgrade = 1,
-    /// Down, if nothing is lost by it.
+    /// Downgrade the level only if no metadata is lost.
     SafeDowngrade = 2,
-    /// Down, whatever is lost.
+    /// Downgrade the level even if metadata is lost.
     UnsafeDowngrade = 3,
 }
 
 impl Client {
-    /// The features as any node knows them, or as the broker of an id does.
+    /// Describes the features as the given broker reports them, or any node if `node` is `None`.
     pub async fn describe_features(&self, node: Option<i32>) -> Result<FeaturesDescription, ClientError> {
         let request = ApiVersionsRequest {
             client_software_name: env!("CARGO_PKG_NAME").into(),
@@ -66,7 +66,8 @@ impl Client {
         .await
     }
 
-    /// Changes levels, all or none. With `ValidateOnly` nothing changes, but the answer is the same.
+    /// Updates feature levels atomically. With `ValidateOnly`, returns the same result without changing
+    /// anything.
     pub async fn update_features(
         &self,
         levels: &BTreeMap<String, i16>,

@@ -15,53 +15,53 @@ use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 use crate::metadata::Broker;
 
-/// A group.
+/// A description of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupDescription {
-    /// Its id.
+    /// The group id.
     pub id: String,
-    /// Its state, such as `Stable`; `Dead` for a classic group that does not exist.
+    /// The group state, such as `Stable`; `Dead` for a classic group that does not exist.
     pub state: String,
-    /// How it divides partitions; empty while it has no members.
+    /// The partition assignor; empty while the group has no members.
     pub assignor: String,
-    /// What its members are: `consumer` for consumers.
+    /// The protocol type: `consumer` for consumers.
     pub protocol_type: String,
-    /// The broker that coordinates it.
+    /// The group coordinator.
     pub coordinator: Broker,
-    /// Its members, by id.
+    /// The members, sorted by member id.
     pub members: Vec<GroupMember>,
-    /// The group's epoch and that of its target assignment; `None` for a classic group.
+    /// The group epoch and the target assignment epoch; `None` for a classic group.
     pub epochs: Option<(i32, i32)>,
 }
 
-/// A member.
+/// A member of a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupMember {
-    /// Its id.
+    /// The member id.
     pub id: String,
-    /// The name of a static member.
+    /// The `group.instance.id` of a static member.
     pub instance_id: Option<String>,
-    /// What it calls itself.
+    /// The member's `client.id`.
     pub client_id: String,
-    /// Where it connects from, such as `/127.0.0.1`.
+    /// The host that the member connects from, such as `/127.0.0.1`.
     pub host: String,
-    /// What it has.
+    /// The current assignment.
     pub assignment: MemberAssignment,
-    /// What it shall have; `None` in a classic group.
+    /// The target assignment; `None` in a classic group.
     pub target: Option<MemberAssignment>,
 }
 
-/// The partitions of a member.
+/// The partitions assigned to a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberAssignment {
-    /// The epoch they belong to; `None` in a classic group.
+    /// The epoch of the assignment; `None` in a classic group.
     pub epoch: Option<i32>,
-    /// The partitions, in order.
+    /// The partitions, sorted.
     pub partitions: Vec<TopicPartition>,
 }
 
 impl Client {
-    /// Describes a group of consumers.
+    /// Describes a consumer group.
     pub async fn describe_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
         let what = format!("describing group `{group}`");
         self.retry(&what, || async {

@@ -24,27 +24,27 @@ use crate::connection::Connection;
 use crate::consumer::{GroupMetadata, Offsets, TopicIds};
 use crate::error::{BrokerError, ClientError};
 
-/// A group as lists show it.
+/// A group in the result of [`Client::list_groups`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedGroup {
-    /// Its id.
+    /// The group id.
     pub id: String,
-    /// What its members are: `consumer`, `connect`, ...; empty for a group that only commits.
+    /// The protocol type, such as `consumer` or `connect`; empty for a group that only commits offsets.
     pub protocol_type: String,
-    /// Its state, such as `Stable`; empty where the broker does not tell.
+    /// The group state, such as `Stable`; empty if the broker does not report it.
     pub state: String,
-    /// Its type: `classic`, `consumer`, `share`, `streams`; empty where the broker does not tell.
+    /// The group type: `classic`, `consumer`, `share` or `streams`; empty if the broker does not report it.
     pub group_type: String,
 }
 
 /// An offset that a group committed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CommittedOffset {
-    /// The offset to go on from.
+    /// The offset of the next record to consume.
     pub offset: i64,
-    /// The epoch of the leader that wrote the record before it; -1 when unknown.
+    /// The leader epoch of the previous record; -1 if unknown.
     pub leader_epoch: i32,
-    /// What the committer wrote beside it.
+    /// The metadata string committed with the offset.
     pub metadata: String,
 }
 
@@ -67,7 +67,8 @@ impl Committer {
 }
 
 impl Client {
-    /// The groups of all brokers, by id. Only those in one of the states, of one of the types, where any are named.
+    /// Lists the groups on all brokers, sorted by id. `states` and `types` filter the result unless they are
+    /// empty.
     pub async fn list_groups(
         &self,
         states: &[String],
@@ -111,7 +112,7 @@ impl Client {
         .map(drop)
     }
 
-    /// The offsets a group committed. Those of transactions that are still open do not count.
+    /// Returns a group's committed offsets, excluding offsets pending in open transactions.
     pub async fn committed_offsets(
         &self,
         group: &str,
@@ -119,8 +120,9 @@ impl Client {
         self.fetch_offsets(group, None).await
     }
 
-    /// The offsets from which a new owner of these partitions goes on: waits for transactions that have offsets of them,
-    /// for `default.api.timeout.ms` at most (KIP-447). Partitions without one are left out.
+    /// Returns a group's stable committed offsets for the given partitions (KIP-447). Waits up to
+    /// `default.api.timeout.ms` for transactions with pending offsets for them. Omits partitions without a
+    /// committed offset.
     pub async fn stable_offsets(
         &self,
         group: &str,
@@ -132,8 +134,8 @@ impl Client {
         self.fetch_offsets(group, Some(partitions)).await
     }
 
-    /// The offsets that each of many groups committed, a hundred groups a request. A group whose coordinator does not
-    /// answer for it is left out.
+    /// Returns the committed offsets of several groups, in requests of 100 groups. Omits a group for which
+    /// its coordinator returns no result.
     pub async fn committed_offsets_of(
         &self,
         groups: &[String],
@@ -231,29 +233,31 @@ impl Client {
         .await
     }
 
-    /// Sets the offsets of a group that has no members; makes the group where there is none.
+    /// Alters the committed offsets of a group that has no members. Creates the group if it does not exist.
     pub async fn alter_offsets(
         &self,
         group: &str,
         offsets: &BTreeMap<TopicPartition, CommittedOffset>,
     ) -> Result<PartitionOutcomes, ClientError> {
-        self.retry("setting offsets", || async {
+        self.retry("altering offsets", || async {
             self.commit_once(group, &Committer::outsider(), offsets, &TopicIds::new())
                 .await
         })
         .await
     }
 
-    /// Commits offsets as a member of a group, trying again for `default.api.timeout.ms` while the coordinator moves.
-    /// `UNKNOWN_MEMBER_ID`, `ILLEGAL_GENERATION` and `STALE_MEMBER_EPOCH` say that the group does not know the member so.
-    /// Where one partition is refused, the others may be committed.
+    /// Commits offsets as a member of a group, retrying for up to `default.api.timeout.ms` while the
+    /// coordinator changes.
+    ///
+    /// `UNKNOWN_MEMBER_ID`, `ILLEGAL_GENERATION` and `STALE_MEMBER_EPOCH` mean that `member` is no longer
+    /// valid in the group. If one partition is rejected, the others may still be committed.
     pub async fn commit_offsets(&self, member: &GroupMetadata, offsets: &Offsets) -> Result<(), ClientError> {
         self.commit_offsets_with_ids(member, offsets, &TopicIds::new())
             .await
     }
 
-    /// The same for offsets that were read from the topics of these ids. An offset of a topic that was re-created since
-    /// is not committed, and is the error `UNKNOWN_TOPIC_ID`.
+    /// Like [`Client::commit_offsets`], for offsets read from the topics with the given ids. An offset of a
+    /// topic that has since been re-created is not committed, and the call fails with `UNKNOWN_TOPIC_ID`.
     pub async fn commit_offsets_with_ids(
         &self,
         member: &GroupMetadata,
@@ -273,7 +277,7 @@ impl Client {
             self.commit_once(&member.group_id, &committer, offsets, ids)
         });
         for (partition, outcome) in outcomes.await? {
-            outcome.map_err(|error| ClientError::broker(format!("committing {partition}"), error))?;
+            outcome.map_err(|error| ClientError::broker(format!("committing the offset of {partition}"), error))?;
         }
         Ok(())
     }
@@ -366,7 +370,7 @@ impl Client {
         }
     }
 
-    /// Deletes offsets of a group that is not subscribed to their topics.
+    /// Deletes committed offsets of a group. The group must not be subscribed to their topics.
     pub async fn delete_offsets(
         &self,
         group: &str,

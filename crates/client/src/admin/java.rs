@@ -4,7 +4,7 @@ use crate::client::Client;
 
 /// # Administration
 ///
-/// What Java has in `Admin` are methods of the client itself. As of Apache Kafka 4.4:
+/// The operations of Java's `Admin`, as of Apache Kafka 4.4, are methods of the client:
 ///
 /// | Java | Here |
 /// |---|---|

@@ -19,39 +19,41 @@ use crate::error::{BrokerError, ClientError};
 /// A log directory of a broker.
 #[derive(Clone, Debug)]
 pub struct LogDirDescription {
-    /// Its path there.
+    /// The path on the broker.
     pub path: String,
-    /// Why it cannot be used.
+    /// The error, if the directory is unusable.
     pub error: Option<BrokerError>,
-    /// What lies in it, by topic and partition.
+    /// The replicas in the directory, sorted by topic and partition.
     pub replicas: Vec<ReplicaOnDisk>,
-    /// The size of its file system, where the broker tells.
+    /// The size of the file system in bytes, if the broker reports it.
     pub total_bytes: Option<i64>,
-    /// What is free there.
+    /// The usable space on the file system in bytes, if the broker reports it.
     pub usable_bytes: Option<i64>,
-    /// Whether it takes no new replicas (KIP-1066).
+    /// Whether the directory is cordoned, and so accepts no new replicas (KIP-1066).
     pub is_cordoned: bool,
 }
 
-/// The log of a partition in a directory.
+/// A replica in a log directory.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ReplicaOnDisk {
-    /// Whose log it is.
+    /// The partition.
     pub partition: TopicPartition,
-    /// Its size.
+    /// The size of the log in bytes.
     pub bytes: i64,
-    /// How many offsets it is behind.
+    /// The replica's lag, in offsets.
     pub offset_lag: i64,
-    /// Whether it is a copy that is being moved here from another directory.
+    /// Whether this is a future replica, which is being moved here from another log directory.
     pub is_future: bool,
 }
 
-/// Where a broker has its replica of a partition.
+/// The log directories of a replica on one broker.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaLogDirs {
-    /// The path of its log directory, and how many offsets it is behind the high watermark; `None` where there is none.
+    /// The path of the current log directory and the replica's lag behind the high watermark; `None` if the
+    /// broker has no such replica.
     pub current: Option<(String, i64)>,
-    /// The same of the copy that is being moved to another directory, which is so far behind the current one.
+    /// The path of the log directory that the replica is moving to, and the future replica's lag behind the
+    /// current one.
     pub future: Option<(String, i64)>,
 }
 
@@ -80,7 +82,7 @@ impl From<DescribeLogDirsResult> for LogDirDescription {
 }
 
 impl Client {
-    /// The log directories of one broker, with all that lies in them.
+    /// Describes the log directories of one broker, with all their replicas.
     pub async fn describe_log_dirs(&self, broker: i32) -> Result<Vec<LogDirDescription>, ClientError> {
         self.retry("describing log directories", || async {
             self.log_dirs(self.to_broker(broker, Use::Calls).await?, None)
@@ -89,7 +91,7 @@ impl Client {
         .await
     }
 
-    /// The same of every broker that serves, by id.
+    /// Describes the log directories of every online broker, by broker id.
     pub async fn describe_all_log_dirs(&self) -> Result<BTreeMap<i32, Vec<LogDirDescription>>, ClientError> {
         self.ask_every_broker("describing log directories", |_, connection| {
             self.log_dirs(connection, None)
@@ -97,7 +99,8 @@ impl Client {
         .await
     }
 
-    /// The bytes of each partition on one broker, in one request. Partitions that it does not hold are left out.
+    /// Returns the size in bytes of each partition on one broker, in one request. Omits partitions that the
+    /// broker does not host.
     pub async fn partition_sizes(
         &self,
         broker: i32,
@@ -111,7 +114,8 @@ impl Client {
             .collect())
     }
 
-    /// The log directories of one broker, with what lies in them of some partitions. Asks once.
+    /// Describes the log directories of one broker, with only the replicas of the given partitions. Does not
+    /// retry.
     pub async fn describe_log_dirs_of(
         &self,
         broker: i32,
@@ -124,7 +128,7 @@ impl Client {
         self.log_dirs(connection, Some(topics)).await
     }
 
-    /// Where one broker has each of these partitions, and where it is moving them.
+    /// Returns the current and future log directory of each partition's replica on one broker.
     pub async fn describe_replica_log_dirs(
         &self,
         broker: i32,
@@ -148,8 +152,8 @@ impl Client {
         Ok(found)
     }
 
-    /// Has one broker move its replicas to the log directories of these paths. Of a replica that it does not have yet it
-    /// answers `REPLICA_NOT_AVAILABLE`, and remembers where that is to lie.
+    /// Moves replicas on one broker to the given log directories. For a replica that it does not host yet,
+    /// the broker returns `REPLICA_NOT_AVAILABLE` and uses the directory when the replica is created.
     pub async fn alter_replica_log_dirs(
         &self,
         broker: i32,

@@ -10,7 +10,7 @@ use crate::error::ClientError;
 const AT_ONCE: usize = 32;
 
 impl Client {
-    /// [`Client::describe_group`] for each of these, in their order.
+    /// Calls [`Client::describe_group`] for each group, and returns the results in the same order.
     pub async fn describe_groups(
         &self,
         groups: &[String],
@@ -21,7 +21,7 @@ impl Client {
         .await
     }
 
-    /// [`Client::describe_share_group`] for each of these, in their order.
+    /// Calls [`Client::describe_share_group`] for each group, and returns the results in the same order.
     pub async fn describe_share_groups(
         &self,
         groups: &[String],
@@ -32,7 +32,7 @@ impl Client {
         .await
     }
 
-    /// [`Client::describe_streams_group`] for each of these, in their order.
+    /// Calls [`Client::describe_streams_group`] for each group, and returns the results in the same order.
     pub async fn describe_streams_groups(
         &self,
         groups: &[String],
@@ -43,7 +43,7 @@ impl Client {
         .await
     }
 
-    /// [`Client::delete_group`] for each of these, in their order; they may be of any type.
+    /// Calls [`Client::delete_group`] for each group, of any type, and returns the results in the same order.
     pub async fn delete_groups(&self, groups: &[String]) -> Result<Outcomes<()>, ClientError> {
         self.for_each(groups, |client, group| async move {
             client.delete_group(&group).await
@@ -51,7 +51,7 @@ impl Client {
         .await
     }
 
-    /// [`Client::describe_transaction`] for each of these, in their order.
+    /// Calls [`Client::describe_transaction`] for each id, and returns the results in the same order.
     pub async fn describe_transactions(
         &self,
         ids: &[String],
@@ -63,8 +63,8 @@ impl Client {
         .await
     }
 
-    /// Takes these transactional ids over: what they have open is aborted, and their producers can write no more. Unlike
-    /// [`Client::abort_transaction`], this makes an id that nobody knows.
+    /// Fences the producers of the given transactional ids and aborts their open transactions. Unlike
+    /// [`Client::abort_transaction`], this creates a transactional id that does not exist.
     pub async fn fence_producers(&self, ids: &[String]) -> Result<Outcomes<FencingEpoch>, ClientError> {
         self.for_each(ids, |client, id| async move {
             let what = format!("fencing the producer of `{id}`");

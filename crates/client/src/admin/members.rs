@@ -6,20 +6,20 @@ use super::Outcomes;
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
-/// Whom to remove from a group.
+/// The members to remove from a group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MembersToRemove {
-    /// All that it has at present.
+    /// All current members.
     All,
-    /// The static members of these `group.instance.id`s.
+    /// The static members with these `group.instance.id` values.
     Instances(Vec<String>),
-    /// The members of these ids, as [`Client::describe_group`] tells them.
+    /// The members with these member ids, as [`Client::describe_group`] returns them.
     Ids(Vec<String>),
 }
 
 impl Client {
-    /// Removes members from a group of consumers; `reason` goes to the broker's log. The outcomes are by instance id where
-    /// that named a member, else by member id. A member that still runs joins again.
+    /// Removes members from a consumer group. The broker logs `reason`. Results are keyed by instance id for
+    /// members selected that way, and otherwise by member id. A removed member that is still running rejoins.
     pub async fn remove_members(
         &self,
         group: &str,

@@ -68,10 +68,10 @@ use wire::{Request, Str};
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
-/// The outcome for each thing that a call named, in the order of the answer.
+/// The result for each resource in a call, by name, in the order of the response.
 pub type Outcomes<T> = Vec<(String, Result<T, BrokerError>)>;
 
-/// The outcome for each partition that a call named.
+/// The result for each partition in a call.
 pub type PartitionOutcomes = BTreeMap<TopicPartition, Result<(), BrokerError>>;
 
 impl Client {

@@ -15,22 +15,22 @@ use crate::client::{Client, Use};
 use crate::config::IsolationLevel;
 use crate::error::{BrokerError, ClientError};
 
-/// Which offset to find.
+/// The offset to look up with [`Client::list_offsets`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetSpec {
-    /// The first one there is.
+    /// The log start offset.
     Earliest,
-    /// The one the next record will get.
+    /// The offset that the next record will get.
     Latest,
-    /// The one of the record with the largest timestamp.
+    /// The offset of the record with the largest timestamp.
     MaxTimestamp,
-    /// The first one on the broker's own disks.
+    /// The earliest offset in the broker's local storage.
     EarliestLocal,
-    /// The last one in tiered storage.
+    /// The latest offset in tiered storage.
     LatestTiered,
-    /// The first one that has yet to go to tiered storage.
+    /// The earliest offset that is not yet uploaded to tiered storage.
     EarliestPendingUpload,
-    /// The first whose record has at least this timestamp.
+    /// The earliest offset whose record has this timestamp or a later one.
     Timestamp(i64),
 }
 
@@ -48,18 +48,18 @@ impl OffsetSpec {
     }
 }
 
-/// An offset that was found.
+/// The result of an offset lookup.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FoundOffset {
-    /// The offset; `None` where no record has such a timestamp.
+    /// The offset; `None` if no record has a matching timestamp.
     pub offset: Option<i64>,
-    /// The record's timestamp; -1 when it was not asked for by time.
+    /// The record's timestamp; -1 unless the lookup was by timestamp.
     pub timestamp: i64,
-    /// The epoch of the leader that wrote the record; -1 when the broker does not tell.
+    /// The leader epoch of the record; -1 if the broker does not report it.
     pub leader_epoch: i32,
 }
 
-/// What was found of each partition.
+/// The result of an offset lookup for each partition.
 pub type FoundOffsets = BTreeMap<TopicPartition, Result<FoundOffset, BrokerError>>;
 
 /// How long choosing a leader may take. A partition that has none for longer is offline, and the others do not wait for it.
@@ -68,7 +68,8 @@ const ELECTION: Duration = Duration::from_secs(2);
 const WHAT: &str = "listing offsets";
 
 impl Client {
-    /// Finds an offset in each partition. Leaders that moved are asked again; what stays wrong is in the answer.
+    /// Looks up an offset in each partition. Retries after leader changes, and returns remaining errors per
+    /// partition.
     pub async fn list_offsets(
         &self,
         wanted: &BTreeMap<TopicPartition, OffsetSpec>,

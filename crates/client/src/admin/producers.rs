@@ -15,42 +15,44 @@ use crate::error::{BrokerError, ClientError};
 /// Partitions in one request: each may have many producers.
 const PARTITIONS_MAX: usize = 500;
 
-/// What a partition knows of a producer.
+/// The state of a producer in one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ActiveProducer {
     /// The partition.
     pub partition: TopicPartition,
-    /// The producer.
+    /// The producer id.
     pub producer_id: i64,
-    /// Its epoch.
+    /// The producer epoch.
     pub producer_epoch: i32,
-    /// The sequence of its last record.
+    /// The sequence number of the producer's last record.
     pub last_sequence: i32,
-    /// The time of its last record, in milliseconds since 1970.
+    /// The timestamp of the producer's last record, in milliseconds since the Unix epoch.
     pub last_timestamp: i64,
-    /// That of the coordinator that wrote its last marker; -1 before the first.
+    /// The coordinator epoch of the producer's last transaction marker; -1 before the first.
     pub coordinator_epoch: i32,
-    /// Where its open transaction begins.
+    /// The start offset of the producer's open transaction, if any.
     pub open_from: Option<i64>,
-    /// Since when the broker knows that to be open, in milliseconds since 1970. Apache Kafka does not tell.
+    /// When the broker first saw that transaction open, in milliseconds since the Unix epoch. Apache Kafka
+    /// does not report this.
     pub open_since_ms: Option<i64>,
-    /// The address that it was written from, if that was to this broker since its start. Apache Kafka does not tell.
+    /// The address that the producer wrote from, if it wrote to this broker since the broker started. Apache
+    /// Kafka does not report this.
     pub host: Option<String>,
 }
 
-/// What aborts a transaction in one partition.
+/// The marker that aborts a transaction in one partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AbortMarker {
-    /// The producer.
+    /// The producer id.
     pub producer_id: i64,
-    /// Its epoch.
+    /// The producer epoch.
     pub producer_epoch: i16,
-    /// The epoch of its coordinator; one below 0 is written as 0.
+    /// The coordinator epoch. A negative value is written as 0.
     pub coordinator_epoch: i32,
 }
 
 impl ActiveProducer {
-    /// What aborts its open transaction.
+    /// Returns the marker that aborts this producer's open transaction.
     pub fn abort_marker(&self) -> AbortMarker {
         AbortMarker {
             producer_id: self.producer_id,
@@ -59,7 +61,7 @@ impl ActiveProducer {
         }
     }
 
-    /// Whether what it has open is a part of this transaction.
+    /// Returns whether this producer's open transaction in the partition belongs to `transaction`.
     pub fn is_in(&self, transaction: &TransactionDescription) -> bool {
         transaction.producer_id == self.producer_id && transaction.partitions.contains(&self.partition)
     }
@@ -94,8 +96,8 @@ impl ActiveProducer {
 }
 
 impl Client {
-    /// The producers of partitions, by partition and id: as their leaders know them, or the replicas of one `broker`. A
-    /// partition that cannot be asked fails the call.
+    /// Describes the active producers of the given partitions, sorted by partition and producer id. Queries
+    /// the leaders, or the replicas on `broker` if given. Fails if any partition cannot be queried.
     pub async fn describe_producers(
         &self,
         partitions: &[TopicPartition],
@@ -159,8 +161,8 @@ impl Client {
         Ok(Ok(producers))
     }
 
-    /// The transactions that are open in these partitions, were last written to before a time, and are not known there to
-    /// any coordinator.
+    /// Finds hanging transactions: those that are open in the given partitions, were last written to before
+    /// `before_ms`, and that no coordinator tracks for that partition.
     pub async fn hanging_transactions(
         &self,
         partitions: &[TopicPartition],
@@ -185,7 +187,8 @@ impl Client {
         Ok(open)
     }
 
-    /// Aborts a transaction in one partition, behind the back of its coordinator: for one that hangs. Any other is torn by it.
+    /// Aborts a transaction in one partition, bypassing its coordinator. Use this only for a hanging
+    /// transaction: it breaks the atomicity of any other.
     pub async fn abort_in_partition(
         &self,
         partition: &TopicPartition,

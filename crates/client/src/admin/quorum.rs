@@ -9,45 +9,45 @@ use wire::messages::describe_quorum::{
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
-/// The quorum, as its leader sees it.
+/// The state of the metadata quorum, as its leader reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumDescription {
-    /// The active controller.
+    /// The id of the active controller.
     pub leader: i32,
-    /// Its epoch.
+    /// The leader epoch.
     pub leader_epoch: i32,
-    /// What a majority has.
+    /// The high watermark of the metadata log.
     pub high_watermark: i64,
-    /// Who votes, by ascending id.
+    /// The voters, sorted by id.
     pub voters: Vec<QuorumReplica>,
-    /// Who only follows: brokers, and controllers that do not vote.
+    /// The observers: brokers, and controllers that are not voters.
     pub observers: Vec<QuorumReplica>,
 }
 
-/// A node that has the metadata log.
+/// A replica of the metadata log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuorumReplica {
-    /// Its id.
+    /// The node id.
     pub id: i32,
-    /// The id of its directory; zero where it is not known.
+    /// The directory id; zero if unknown.
     pub directory_id: Uuid,
-    /// The end of its log; -1 where it is not known.
+    /// The log end offset; -1 if unknown.
     pub log_end_offset: i64,
-    /// When it last asked the leader, in milliseconds since 1970.
+    /// The time of the last fetch from the leader, in milliseconds since the Unix epoch.
     pub last_fetch_ms: Option<i64>,
-    /// When it last had all that the leader had.
+    /// The time when the replica was last caught up with the leader, in milliseconds since the Unix epoch.
     pub last_caught_up_ms: Option<i64>,
-    /// Where it listens as a controller, as `NAME://host:port`; empty where the leader does not tell.
+    /// The controller endpoints, as `NAME://host:port`; empty if the leader does not report them.
     pub endpoints: Vec<String>,
 }
 
 impl QuorumDescription {
-    /// The leader among the voters.
+    /// Returns the leader's entry among the voters.
     pub fn leader_replica(&self) -> Option<&QuorumReplica> {
         self.voters.iter().find(|voter| voter.id == self.leader)
     }
 
-    /// How many records a node lacks.
+    /// Returns a replica's lag behind the leader, in records.
     pub fn lag_of(&self, replica: &QuorumReplica) -> i64 {
         let end = self
             .leader_replica()
@@ -57,12 +57,12 @@ impl QuorumDescription {
 }
 
 impl Client {
-    /// Describes the quorum.
+    /// Describes the metadata quorum.
     pub async fn describe_quorum(&self) -> Result<QuorumDescription, ClientError> {
-        let mut response = self.ask_leader("describing the quorum", &question()).await?;
+        let mut response = self.ask_leader("describing the metadata quorum", &question()).await?;
         let topic = response.topics.pop();
         let Some(partition) = topic.and_then(|mut topic| topic.partitions.pop()) else {
-            return Err(ClientError::refused("the answer to DescribeQuorum has no quorum"));
+            return Err(ClientError::refused("the DescribeQuorum response contains no quorum"));
         };
         Ok(QuorumDescription {
             leader: partition.leader_id,

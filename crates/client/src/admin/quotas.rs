@@ -10,18 +10,18 @@ use wire::messages::describe_client_quotas::{ComponentData, DescribeClientQuotas
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
-/// Who has a quota: names by kind, which is `user`, `client-id` or `ip`. No name stands for all that have no quota of their
-/// own.
+/// A quota entity: a name for each entity type, which is `user`, `client-id` or `ip`. A name of `None` is the
+/// default entity of that type.
 pub type QuotaEntity = BTreeMap<String, Option<String>>;
 
-/// What an entity is to have under a kind.
+/// A filter on the name of one entity type.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum QuotaMatch {
-    /// This name.
+    /// Match this name.
     Named(String),
-    /// None: the quota of all others.
+    /// Match the default entity.
     Default,
-    /// Either.
+    /// Match any name, and the default entity.
     Any,
 }
 
@@ -36,7 +36,7 @@ impl QuotaMatch {
 }
 
 impl Client {
-    /// The quotas of entities with just these kinds.
+    /// Returns the quotas of the entities that match the filter and have no other entity types.
     pub async fn describe_client_quotas(
         &self,
         filter: &[(String, QuotaMatch)],
@@ -72,7 +72,7 @@ impl Client {
         .await
     }
 
-    /// Changes quotas of one entity, all or none; `None` takes one back.
+    /// Alters the quotas of one entity atomically. A value of `None` deletes that quota.
     pub async fn alter_client_quotas(
         &self,
         entity: &QuotaEntity,
@@ -94,7 +94,7 @@ impl Client {
             }],
             validate_only: false,
         };
-        self.administer("changing quotas", &request, |response| {
+        self.administer("altering quotas", &request, |response| {
             let mut entries = response.entries.iter();
             entries.try_for_each(|it| BrokerError::check(it.error_code, it.error_message.as_deref()))
         })

@@ -14,33 +14,33 @@ use crate::admin::{PartitionOutcomes, by_topic};
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
-/// Whether a reassignment may leave a partition with more or fewer replicas than it has.
+/// Whether a reassignment may change a partition's replication factor.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FactorChange {
-    /// It may.
+    /// Allow the change.
     Allow,
-    /// It is refused then.
+    /// Reject a reassignment that would change it.
     Refuse,
 }
 
-/// A partition on its way.
+/// A partition reassignment in progress.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reassignment {
-    /// All that have a copy meanwhile: those of before and those of afterwards.
+    /// The current replicas: the union of the original and the target replicas.
     pub replicas: Vec<i32>,
-    /// Those that are new.
+    /// The replicas being added.
     pub adding: Vec<i32>,
-    /// Those that go when the new ones are in sync.
+    /// The replicas to be removed once the new ones are in sync.
     pub removing: Vec<i32>,
 }
 
 impl Reassignment {
-    /// The replicas afterwards.
+    /// Returns the target replicas.
     pub fn target(&self) -> Vec<i32> {
         self.without(&self.removing)
     }
 
-    /// The replicas before, which a cancellation goes back to.
+    /// Returns the original replicas, which a cancellation restores.
     pub fn origin(&self) -> Vec<i32> {
         self.without(&self.adding)
     }
@@ -52,7 +52,7 @@ impl Reassignment {
 }
 
 impl Client {
-    /// Begins to move each partition to its replicas; `None` cancels the move that it is in.
+    /// Starts reassigning each partition to the given replicas. `None` cancels the partition's reassignment.
     pub async fn alter_partition_reassignments(
         &self,
         targets: &BTreeMap<TopicPartition, Option<Vec<i32>>>,
@@ -72,7 +72,7 @@ impl Client {
                 .map(|(name, partitions)| ReassignableTopic { name, partitions })
                 .collect(),
         };
-        self.administer("moving partitions", &request, |response| {
+        self.administer("reassigning partitions", &request, |response| {
             BrokerError::check(response.error_code, response.error_message.as_deref())?;
             let mut outcomes = PartitionOutcomes::new();
             for topic in response.responses {
@@ -88,7 +88,7 @@ impl Client {
         .await
     }
 
-    /// The partitions that move, among some or among all.
+    /// Lists the reassignments in progress for the given partitions, or for all if `partitions` is `None`.
     pub async fn list_partition_reassignments(
         &self,
         partitions: Option<&[TopicPartition]>,
@@ -105,7 +105,7 @@ impl Client {
             timeout_ms: self.timeout_ms(),
             topics,
         };
-        self.administer("listing the partitions that move", &request, |response| {
+        self.administer("listing partition reassignments", &request, |response| {
             BrokerError::check(response.error_code, response.error_message.as_deref())?;
             let mut moving = BTreeMap::new();
             for topic in response.topics {

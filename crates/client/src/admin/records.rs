@@ -10,20 +10,20 @@ use super::leaders::may_pass;
 use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 
-/// Which records of a partition go.
+/// The records to delete from a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RecordsToDelete {
-    /// Those below an offset.
+    /// The records before this offset.
     Before(i64),
-    /// All that are committed.
+    /// All records up to the high watermark.
     All,
 }
 
-/// Where each partition begins now.
+/// The new log start offset of each partition.
 pub type DeletedRecords = BTreeMap<TopicPartition, Result<i64, BrokerError>>;
 
 impl Client {
-    /// Deletes records. Leaders that moved are asked again; what stays wrong is in the answer.
+    /// Deletes records. Retries after leader changes, and returns remaining errors per partition.
     pub async fn delete_records(
         &self,
         wanted: &BTreeMap<TopicPartition, RecordsToDelete>,

@@ -15,20 +15,21 @@ const DEBUGGING: i32 = -2;
 /// The last version of Fetch that names topics.
 const BY_NAME: i16 = 12;
 
-/// What a replica answers.
+/// The result of a fetch from one replica.
 #[derive(Clone, Debug)]
 pub struct ReplicaRecords {
-    /// Its first offset.
+    /// The log start offset.
     pub log_start_offset: i64,
-    /// How far it knows its records to be committed.
+    /// The replica's high watermark.
     pub high_watermark: i64,
-    /// Its batches as they lie there, from the one that has the offset on; the last may be cut short.
+    /// The record batches as stored, starting with the one that contains the fetch offset. The last batch may
+    /// be incomplete.
     pub batches: Bytes,
 }
 
 impl Client {
-    /// Reads committed batches of partitions from one broker, about `max_bytes` of each from its offset on. Asks once,
-    /// and waits for nothing.
+    /// Fetches committed batches from the replicas on one broker: about `max_bytes` per partition, from the
+    /// given offsets. Does not retry or wait for new records.
     pub async fn fetch_from_replica(
         &self,
         broker: i32,

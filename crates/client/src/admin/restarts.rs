@@ -13,50 +13,51 @@ use crate::error::ClientError;
 /// The pause between two questions.
 const AGAIN: Duration = Duration::from_millis(400);
 
-/// Something that is in the way of a restart.
+/// A condition that makes restarting a node unsafe.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RestartObstacle {
-    /// A word for programs, such as `under-min-isr`.
+    /// A machine-readable reason, such as `under-min-isr`.
     pub reason: String,
-    /// What it means, for people.
+    /// A human-readable explanation.
     pub meaning: String,
-    /// Whether no waiting helps.
+    /// Whether the condition is permanent, so that waiting does not clear it.
     pub is_unavoidable: bool,
-    /// For how many partitions or nodes it holds.
+    /// The number of affected partitions or nodes.
     pub count: usize,
-    /// The first thousand of them.
+    /// The names of the first 1,000 affected partitions or nodes.
     pub names: Vec<String>,
 }
 
-/// A broker or a controller as it has registered; a node that is both is there twice.
+/// The registration of a broker or controller. A node with both roles has two.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeRelease {
-    /// Its id.
+    /// The node id.
     pub id: i32,
-    /// Whether this is its registration as a controller.
+    /// Whether this is the node's controller registration.
     pub is_controller: bool,
-    /// Whether it is a broker that does not serve.
+    /// Whether this is a fenced broker.
     pub is_fenced: bool,
-    /// The version of Gracchus that it runs, if it has told one.
+    /// The Gracchus version that the node runs, if it reported one.
     pub version: Option<String>,
-    /// The levels that it works with, from and to, by name.
+    /// The minimum and maximum level that the node supports, by feature name.
     pub supported: BTreeMap<String, (i16, i16)>,
 }
 
-/// What a cluster runs.
+/// The software versions and feature levels of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Releases {
-    /// The nodes that have registered.
+    /// The registered nodes.
     pub nodes: Vec<NodeRelease>,
     /// The ids of the voters, registered or not.
     pub voters: Vec<i32>,
-    /// The levels in the metadata log, those that clients are not told of too.
+    /// The feature levels in the metadata log, including those not exposed to clients.
     pub levels: BTreeMap<String, i16>,
 }
 
 impl Client {
-    /// What is in the way of a restart of a node; `None` where the active controller does not know the question. Takes until
-    /// every node has given a sign of life, or should have: some seconds.
+    /// Returns the conditions that make restarting a node unsafe; `None` if the active controller does not
+    /// support the request. Takes a few seconds, because it waits until each node has responded or is
+    /// overdue.
     pub async fn restart_obstacles(&self, node: i32) -> Result<Option<Vec<RestartObstacle>>, ClientError> {
         let begun = Instant::now();
         loop {
@@ -66,7 +67,7 @@ impl Client {
                 restart_asked_ago_ms: ago_ms,
                 ..question()
             };
-            let response = self.ask_leader("asking about a restart", &request).await?;
+            let response = self.ask_leader("checking whether the restart is safe", &request).await?;
             if response.restart_patience_ms < 0 {
                 return Ok(None);
             }
@@ -84,13 +85,13 @@ impl Client {
         }
     }
 
-    /// What the nodes run; `None` where the active controller does not know the question.
+    /// Returns the versions that the nodes run; `None` if the active controller does not support the request.
     pub async fn describe_releases(&self) -> Result<Option<Releases>, ClientError> {
         let request = DescribeQuorumRequest {
             asks_for_releases: true,
             ..question()
         };
-        let response = self.ask_leader("asking what the nodes run", &request).await?;
+        let response = self.ask_leader("describing node versions", &request).await?;
         let range = |it: &FeatureLevels| (it.name.to_string(), (it.min_level, it.max_level));
         let nodes = response.node_releases.iter().map(|node| NodeRelease {
             id: node.node_id,

@@ -9,20 +9,21 @@ use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
 impl Client {
-    /// The operations that this client is allowed on the cluster; none without the right to describe it.
+    /// Returns the operations that this client is authorized for on the cluster; empty without the Describe
+    /// permission.
     pub async fn cluster_operations(&self) -> Result<Vec<Operation>, ClientError> {
         let request = DescribeClusterRequest {
             include_cluster_authorized_operations: true,
             ..DescribeClusterRequest::default()
         };
-        self.ask_any("asking for rights on the cluster", &request, |response| {
+        self.ask_any("describing authorized operations on the cluster", &request, |response| {
             BrokerError::check(response.error_code, response.error_message.as_deref())?;
             Ok(operations(response.cluster_authorized_operations))
         })
         .await
     }
 
-    /// The operations that this client is allowed on each of these topics.
+    /// Returns the operations that this client is authorized for on each topic.
     pub async fn topic_operations(&self, names: &[String]) -> Result<Outcomes<Vec<Operation>>, ClientError> {
         let topics = names.iter().map(|name| MetadataRequestTopic {
             name: Some(name.as_str().into()),
@@ -34,7 +35,7 @@ impl Client {
             include_topic_authorized_operations: true,
             ..MetadataRequest::default()
         };
-        self.ask_any("asking for rights on topics", &request, |response| {
+        self.ask_any("describing authorized operations on topics", &request, |response| {
             let outcomes = response.topics.into_iter().map(|topic| {
                 let allowed = operations(topic.topic_authorized_operations);
                 let outcome = BrokerError::check(topic.error_code, None).map(|()| allowed);

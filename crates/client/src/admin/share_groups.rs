@@ -22,19 +22,20 @@ use super::{
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
-/// Where a share group stands in a partition.
+/// The position of a share group in a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShareOffset {
-    /// All before this is done with; `None` until the group has begun to read.
+    /// The share-partition start offset, before which all records are processed; `None` until the group
+    /// starts consuming.
     pub start_offset: Option<i64>,
-    /// The epoch of the leader that has handed records out last.
+    /// The epoch of the leader that last delivered records.
     pub leader_epoch: Option<i32>,
-    /// How many records are not done with; `None` where the broker does not tell.
+    /// The number of unprocessed records; `None` if the broker does not report it.
     pub lag: Option<i64>,
 }
 
 impl Client {
-    /// Describes a share group. One of another kind is not found.
+    /// Describes a share group. A group of another type is reported as not found.
     pub async fn describe_share_group(&self, group: &str) -> Result<GroupDescription, ClientError> {
         let request = ShareGroupDescribeRequest {
             group_ids: vec![group.into()],
@@ -61,7 +62,7 @@ impl Client {
         })
     }
 
-    /// Where a share group stands in all partitions that it has state of.
+    /// Returns a share group's offsets in all partitions for which it has state.
     pub async fn share_offsets(
         &self,
         group: &str,
@@ -94,7 +95,7 @@ impl Client {
         Ok(offsets)
     }
 
-    /// Has a share group that has no members begin anew at these offsets; makes the group where there is none.
+    /// Resets the start offsets of a share group that has no members. Creates the group if it does not exist.
     pub async fn alter_share_offsets(
         &self,
         group: &str,
@@ -115,7 +116,7 @@ impl Client {
             group_id: group.into(),
             topics: topics.map(topic).collect(),
         };
-        let what = format!("setting offsets of share group `{group}`");
+        let what = format!("altering offsets of share group `{group}`");
         let response = self.ask_coordinator(group, &what, &request, |it| {
             BrokerError::check(it.error_code, it.error_message.as_deref())
         });
@@ -132,7 +133,7 @@ impl Client {
         Ok(outcomes)
     }
 
-    /// Has a share group that has no members forget whole topics.
+    /// Deletes the offsets of entire topics from a share group that has no members.
     pub async fn delete_share_offsets(
         &self,
         group: &str,

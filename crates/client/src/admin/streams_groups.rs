@@ -13,61 +13,62 @@ use super::group_description::{GroupDescription, GroupMember, MemberAssignment};
 use crate::client::{Client, WhenMissing};
 use crate::error::{BrokerError, ClientError};
 
-/// The partitions of each subtopology, by its id.
+/// Task ids: the partitions of each subtopology, by subtopology id.
 pub type TaskIds = BTreeMap<String, Vec<i32>>;
 
-/// A streams group.
+/// A description of a streams group.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamsGroupDescription {
-    /// As a group of consumers: members have the partitions that their active tasks read.
+    /// The group viewed as a consumer group: each member is assigned the partitions that its active tasks
+    /// read.
     pub group: GroupDescription,
-    /// The epoch of its topology.
+    /// The topology epoch.
     pub topology_epoch: i32,
-    /// The parts of that, by id.
+    /// The subtopologies, by id.
     pub subtopologies: BTreeMap<String, Subtopology>,
-    /// One for each member of `group`, in the same order.
+    /// One entry for each member of `group`, in the same order.
     pub members: Vec<StreamsMember>,
-    /// Its processors as Kafka Streams prints them, where the coordinator knows them.
+    /// The topology description in the format of Kafka Streams, if the coordinator has it.
     pub processors: Option<String>,
 }
 
-/// The topics of a part of an application.
+/// The topics of a subtopology.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Subtopology {
-    /// Those of others that it reads.
+    /// The source topics, excluding repartition topics.
     pub sources: Vec<String>,
-    /// Repartition topics that it reads.
+    /// The repartition source topics.
     pub repartitioned: Vec<String>,
-    /// Where it keeps its state.
+    /// The changelog topics of its state stores.
     pub changelogs: Vec<String>,
 }
 
-/// A thread of an application.
+/// A member of a streams group: one stream thread.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamsMember {
-    /// The process it belongs to.
+    /// The id of the member's process.
     pub process: String,
-    /// Where that answers interactive queries, as `host:port`.
+    /// The process's endpoint for interactive queries, as `host:port`.
     pub endpoint: Option<String>,
-    /// What it has.
+    /// The current tasks.
     pub tasks: StreamsTasks,
-    /// What it shall have.
+    /// The target tasks.
     pub target: StreamsTasks,
 }
 
-/// Tasks by what a member does with them.
+/// A member's tasks, by role.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StreamsTasks {
-    /// It processes records.
+    /// The active tasks, which process records.
     pub active: TaskIds,
-    /// It keeps a copy of the state.
+    /// The standby tasks, which maintain a replica of the state.
     pub standby: TaskIds,
-    /// It builds one, to take over.
+    /// The warm-up tasks, which restore state before they become active.
     pub warmup: TaskIds,
 }
 
 impl Subtopology {
-    /// The topics it reads.
+    /// Returns the topics that the subtopology reads.
     pub fn inputs(&self) -> impl Iterator<Item = &String> {
         self.sources.iter().chain(&self.repartitioned)
     }

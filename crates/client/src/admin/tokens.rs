@@ -14,7 +14,7 @@ use wire::messages::renew_delegation_token::RenewDelegationTokenRequest;
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
-/// What proves a token; in Base64 it is its password. `Debug` does not show it.
+/// The HMAC of a delegation token. Its Base64 form is the token's password. `Debug` redacts it.
 #[derive(Clone, PartialEq, Eq)]
 pub struct TokenHmac(pub Bytes);
 
@@ -24,35 +24,36 @@ impl fmt::Debug for TokenHmac {
     }
 }
 
-/// A token. Principals are written `User:name`, and times count milliseconds since 1970.
+/// A delegation token. Principals have the form `User:name`, and times are in milliseconds since the Unix
+/// epoch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DelegationToken {
-    /// The name to log in with.
+    /// The token id, which is the user name for authentication.
     pub id: String,
-    /// The proof.
+    /// The token's HMAC.
     pub hmac: TokenHmac,
-    /// Whose rights it has.
+    /// The owner, whose permissions the token carries.
     pub owner: String,
-    /// Who asked for it.
+    /// The principal that requested the token.
     pub requester: String,
-    /// Who may renew it beside those two.
+    /// The principals that may renew the token, besides the owner and the requester.
     pub renewers: Vec<String>,
-    /// When it was made.
+    /// The time when the token was issued.
     pub issued_ms: i64,
-    /// When it ends unless it is renewed.
+    /// The time when the token expires unless it is renewed.
     pub expires_ms: i64,
-    /// When it ends at the latest.
+    /// The time beyond which the token cannot be renewed.
     pub max_ms: i64,
 }
 
-/// A token that is asked for.
+/// The options for a new delegation token.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewToken {
-    /// Its owner, where that is not who asks.
+    /// The owner, if different from the requester.
     pub owner: Option<String>,
-    /// Who else may renew it.
+    /// Additional principals that may renew the token.
     pub renewers: Vec<String>,
-    /// How long it may live, where that is less than the cluster allows.
+    /// The maximum lifetime in milliseconds, if shorter than the cluster's limit.
     pub max_lifetime_ms: Option<i64>,
 }
 
@@ -60,7 +61,7 @@ pub struct NewToken {
 const NOT_SAID: i64 = -1;
 
 impl Client {
-    /// Has a token made.
+    /// Creates a delegation token.
     pub async fn create_token(&self, token: &NewToken) -> Result<DelegationToken, ClientError> {
         let (owner_principal_type, owner_principal_name) =
             token.owner.as_deref().map(split).transpose()?.unzip();
@@ -78,7 +79,7 @@ impl Client {
             renewers,
             max_lifetime_ms: token.max_lifetime_ms.unwrap_or(NOT_SAID),
         };
-        self.administer("creating a token", &request, |made| {
+        self.administer("creating a delegation token", &request, |made| {
             BrokerError::check(made.error_code, None)?;
             Ok(DelegationToken {
                 id: made.token_id.to_string(),
@@ -97,31 +98,33 @@ impl Client {
         .await
     }
 
-    /// Has a token last for a period from now, or for the cluster's; yields when it ends.
+    /// Renews a token for `period_ms` from now, or for the cluster's default period. Returns the new expiry
+    /// time.
     pub async fn renew_token(&self, hmac: &TokenHmac, period_ms: Option<i64>) -> Result<i64, ClientError> {
         let request = RenewDelegationTokenRequest {
             hmac: hmac.0.clone(),
             renew_period_ms: period_ms.unwrap_or(NOT_SAID),
         };
-        self.administer("renewing a token", &request, |response| {
+        self.administer("renewing a delegation token", &request, |response| {
             BrokerError::check(response.error_code, None).map(|()| response.expiry_timestamp_ms)
         })
         .await
     }
 
-    /// Has a token end after a period from now, or at once; yields when it ends.
+    /// Expires a token after `period_ms`, or immediately if it is `None`. Returns the new expiry time.
     pub async fn expire_token(&self, hmac: &TokenHmac, period_ms: Option<i64>) -> Result<i64, ClientError> {
         let request = ExpireDelegationTokenRequest {
             hmac: hmac.0.clone(),
             expiry_time_period_ms: period_ms.unwrap_or(NOT_SAID),
         };
-        self.administer("ending a token", &request, |response| {
+        self.administer("expiring a delegation token", &request, |response| {
             BrokerError::check(response.error_code, None).map(|()| response.expiry_timestamp_ms)
         })
         .await
     }
 
-    /// The tokens that this client may see, by id: of these owners, or of any where none is named.
+    /// Returns the tokens that this client is authorized to describe, sorted by id. `owners` filters the
+    /// result unless it is empty.
     pub async fn describe_tokens(&self, owners: &[String]) -> Result<Vec<DelegationToken>, ClientError> {
         let mut named = Vec::new();
         for owner in owners {
@@ -134,7 +137,7 @@ impl Client {
         let request = DescribeDelegationTokenRequest {
             owners: (!named.is_empty()).then_some(named),
         };
-        self.administer("describing tokens", &request, |response| {
+        self.administer("describing delegation tokens", &request, |response| {
             BrokerError::check(response.error_code, None)?;
             let mut tokens: Vec<DelegationToken> = response.tokens.into_iter().map(described).collect();
             tokens.sort_by(|one, other| one.id.cmp(&other.id));
@@ -167,7 +170,7 @@ fn split(principal: &str) -> Result<(Str, Str), ClientError> {
     match principal.split_once(':') {
         Some((kind, name)) => Ok((kind.into(), name.into())),
         None => Err(ClientError::refused(format!(
-            "`{principal}` is no principal; expected a type and a name, as in User:{principal}"
+            "invalid principal `{principal}`: expected TYPE:NAME, such as User:{principal}"
         ))),
     }
 }

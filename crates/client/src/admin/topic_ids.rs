@@ -10,7 +10,7 @@ use super::{TopicDescription, checked};
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 
-/// The outcome for each topic that a call named by its id.
+/// The result for each topic in a call, by topic id.
 pub type OutcomesById<T> = BTreeMap<Uuid, Result<T, BrokerError>>;
 
 /// The first version of Metadata that brokers take ids in.
@@ -41,7 +41,8 @@ impl Client {
         .await
     }
 
-    /// As [`Client::describe_topics`], by id. A broker before Kafka 3.1 is asked for all topics to find the names.
+    /// Like [`Client::describe_topics`], by topic id. With brokers older than Kafka 3.1, lists all topics to
+    /// resolve the names.
     pub async fn describe_topics_by_id(
         &self,
         ids: &[Uuid],

@@ -18,66 +18,67 @@ use crate::admin::Outcomes;
 use crate::client::{Client, WhenMissing};
 use crate::error::{BrokerError, ClientError};
 
-/// A topic to make.
+/// A topic to create.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewTopic {
-    /// Its name.
+    /// The topic name.
     pub name: String,
-    /// How many partitions; the broker's default when absent.
+    /// The number of partitions; `None` uses the broker's default.
     pub partitions: Option<i32>,
-    /// How many copies of each; the broker's default when absent.
+    /// The replication factor; `None` uses the broker's default.
     pub replication_factor: Option<i16>,
-    /// The brokers of each partition, instead of the two numbers.
+    /// The replica assignment of each partition, as an alternative to `partitions` and `replication_factor`.
     pub assignments: BTreeMap<i32, Vec<i32>>,
-    /// Settings that differ from the broker's.
+    /// The topic's configuration overrides.
     pub configs: Vec<(String, String)>,
 }
 
-/// More partitions for a topic.
+/// A request to add partitions to a topic.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewPartitions {
-    /// Its name.
+    /// The topic name.
     pub topic: String,
-    /// How many it shall have in all.
+    /// The new total number of partitions.
     pub count: i32,
-    /// The brokers of each new one; the controller chooses when this is empty.
+    /// The replica assignment of each new partition. If empty, the controller assigns the replicas.
     pub assignments: Vec<Vec<i32>>,
 }
 
 /// A topic and the state of its partitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TopicDescription {
-    /// Its name.
+    /// The topic name.
     pub name: String,
-    /// Its id.
+    /// The topic id.
     pub id: Uuid,
-    /// Whether it is one of the broker's own.
+    /// Whether the topic is internal.
     pub is_internal: bool,
-    /// Its partitions, by ascending index.
+    /// The partitions, sorted by index.
     pub partitions: Vec<PartitionDescription>,
 }
 
-/// A partition: who has it, and who could lead it.
+/// A partition's leader, replicas and ISR.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PartitionDescription {
-    /// Its index.
+    /// The partition index.
     pub index: i32,
-    /// The leader; `None` while there is none.
+    /// The leader's broker id; `None` if the partition has no leader.
     pub leader: Option<i32>,
-    /// The brokers that should have a copy.
+    /// The broker ids of the replicas.
     pub replicas: Vec<i32>,
-    /// Those whose copy is up to date.
+    /// The in-sync replicas.
     pub isr: Vec<i32>,
-    /// Those that may lead although they are out of sync (KIP-966); `None` where the broker does not tell.
+    /// The eligible leader replicas, which can be elected although they are not in the ISR (KIP-966); `None`
+    /// if the broker does not report them.
     pub eligible_leaders: Option<Vec<i32>>,
-    /// The last known of them; `None` where the broker does not tell.
+    /// The last known eligible leader replicas; `None` if the broker does not report them.
     pub last_known_eligible_leaders: Option<Vec<i32>>,
-    /// Those whose broker or directory is not there at present; `None` where the broker does not tell.
+    /// The replicas whose broker or log directory is offline; `None` if the broker does not report them.
     pub offline_replicas: Option<Vec<i32>>,
 }
 
 impl Client {
-    /// Makes topics. With `validate_only`, nothing is made, but the answer is the same.
+    /// Creates topics. With `ValidateOnly`, returns the same result without creating anything.
     pub async fn create_topics(
         &self,
         topics: &[NewTopic],
@@ -124,7 +125,8 @@ impl Client {
         .await
     }
 
-    /// Gives a topic more partitions, `count` in all; `assignments` names the brokers of each new one, if not empty.
+    /// Increases a topic's partition count to `count`. `assignments`, unless empty, gives the replicas of
+    /// each new partition.
     pub async fn create_partitions(
         &self,
         topic: &str,
@@ -139,7 +141,8 @@ impl Client {
         self.create_partitions_of(&[more], CreateMode::Create).await
     }
 
-    /// The same for many topics in one request, or only to see whether it would succeed.
+    /// Like [`Client::create_partitions`], for several topics in one request. With `ValidateOnly`, only
+    /// validates the request.
     pub async fn create_partitions_of(
         &self,
         topics: &[NewPartitions],
@@ -170,13 +173,14 @@ impl Client {
         .await
     }
 
-    /// The names of all topics, in order.
+    /// Returns the names of all topics, sorted.
     pub async fn list_topics(&self) -> Result<Vec<String>, ClientError> {
         let metadata = self.refresh_all().await?;
         Ok(metadata.topics().map(|topic| topic.name.to_string()).collect())
     }
 
-    /// Describes topics, `page` partitions per answer. Brokers without that API tell no eligible leaders.
+    /// Describes topics, with up to `page` partitions per response. Brokers without the
+    /// `DescribeTopicPartitions` API do not report eligible leader replicas.
     pub async fn describe_topics(
         &self,
         names: &[String],
@@ -229,7 +233,7 @@ impl Client {
                 }
                 Some(_) => {
                     return Err(ClientError::refused(
-                        "the broker answers the same page again and again",
+                        "cannot describe topics: the broker returned the same pagination cursor twice",
                     ));
                 }
                 None => return Ok(found),
@@ -274,12 +278,12 @@ impl Client {
     }
 }
 
-/// Whether a call that makes something makes it.
+/// Whether a call applies its change or only validates it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CreateMode {
-    /// It does.
+    /// Apply the change.
     Create,
-    /// It only says whether it would.
+    /// Validate the request without applying it.
     ValidateOnly,
 }
 

@@ -13,54 +13,55 @@ use crate::client::{Client, Coordinated, Use, WhenMissing};
 use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};
 
-/// What a coordinator knows of a transactional id.
+/// The state of a transactional id, as its coordinator reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransactionDescription {
     /// The transactional id.
     pub id: String,
-    /// Such as `Ongoing`, or `CompleteCommit` for one that has ended.
+    /// The transaction state, such as `Ongoing` or `CompleteCommit`.
     pub state: String,
-    /// Its producer.
+    /// The producer id.
     pub producer_id: i64,
-    /// The producer's epoch.
+    /// The producer epoch.
     pub producer_epoch: i16,
-    /// How long a transaction may take, in milliseconds.
+    /// The transaction timeout in milliseconds.
     pub timeout_ms: i32,
-    /// When the last one began, in milliseconds since 1970; `None` before the first.
+    /// The start time of the latest transaction, in milliseconds since the Unix epoch; `None` before the
+    /// first.
     pub started_ms: Option<i64>,
-    /// What the open one has written to.
+    /// The partitions in the open transaction.
     pub partitions: Vec<TopicPartition>,
-    /// The broker that coordinates it.
+    /// The broker id of the transaction coordinator.
     pub coordinator: i32,
 }
 
-/// Which transactional ids are listed.
+/// A filter for [`Client::transactions_of`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TransactionFilter {
-    /// Only those whose transaction began longer ago than so many milliseconds.
+    /// Match only transactions that started more than this many milliseconds ago.
     pub longer_than_ms: Option<i64>,
-    /// Only those that this regular expression matches whole.
+    /// Match only transactional ids that this regular expression matches in full.
     pub pattern: Option<String>,
-    /// Only those of these producers; of all where it names none.
+    /// Match only these producer ids; all if empty.
     pub producer_ids: Vec<i64>,
 }
 
-/// What a transactional id has after it was taken over: whoever writes with less is fenced.
+/// The producer id and epoch of a transactional id after fencing. Producers with an older epoch are fenced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FencingEpoch {
     /// The producer id.
     pub producer_id: i64,
-    /// Its epoch.
+    /// The producer epoch.
     pub epoch: i16,
 }
 
 impl Client {
-    /// All transactional ids of the cluster, by id.
+    /// Describes all transactional ids in the cluster, sorted by id.
     pub async fn transactions(&self) -> Result<Vec<TransactionDescription>, ClientError> {
         self.transactions_of(&TransactionFilter::default()).await
     }
 
-    /// The transactional ids that a filter lets through, by id.
+    /// Describes the transactional ids that match the filter, sorted by id.
     pub async fn transactions_of(
         &self,
         filter: &TransactionFilter,
@@ -130,7 +131,7 @@ impl Client {
         }))
     }
 
-    /// What its coordinator knows of one transactional id; no other broker is needed.
+    /// Describes one transactional id. Only its coordinator needs to be available.
     pub async fn describe_transaction(&self, id: &str) -> Result<TransactionDescription, ClientError> {
         let what = format!("transactional id `{id}`");
         let request = DescribeTransactionsRequest {
@@ -148,7 +149,7 @@ impl Client {
         .await
     }
 
-    /// Ends whatever a transactional id has open: it is aborted, and its producer can write no more.
+    /// Aborts the open transaction of a transactional id and fences its producer.
     pub async fn abort_transaction(&self, id: &str) -> Result<(), ClientError> {
         let what = format!("aborting the transaction of `{id}`");
         // An id that nobody knows fails here, and is not made.
@@ -179,7 +180,7 @@ impl Client {
         .await
     }
 
-    /// The longest time-out that any broker lets a producer choose, in milliseconds; `None` where none tells.
+    /// Returns the largest `transaction.max.timeout.ms` of any broker; `None` if no broker reports it.
     pub async fn longest_transaction_timeout_ms(&self) -> Result<Option<i64>, ClientError> {
         const KEY: &str = "transaction.max.timeout.ms";
         let ask = |broker, connection: Connection| async move {

@@ -18,12 +18,12 @@ use crate::error::{BrokerError, ClientError};
 
 const KRAFT_VERSION: &str = "kraft.version";
 
-/// Where a controller listens; as text `NAME://host:port`.
+/// A controller endpoint, written as `NAME://host:port`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct VoterEndpoint {
     /// The name of the listener.
     pub listener: String,
-    /// A name or an address, without brackets.
+    /// The host name or IP address, without brackets.
     pub host: String,
     /// The port.
     pub port: u16,
@@ -57,7 +57,8 @@ impl fmt::Display for VoterEndpoint {
 }
 
 impl Client {
-    /// Has a controller vote that follows the metadata log, and waits until that is committed.
+    /// Adds a controller that already replicates the metadata log as a voter, and waits until the change is
+    /// committed.
     pub async fn add_raft_voter(
         &self,
         id: i32,
@@ -83,7 +84,7 @@ impl Client {
         .await
     }
 
-    /// Has a controller vote no more, and waits until that is committed.
+    /// Removes a voter from the quorum, and waits until the change is committed.
     pub async fn remove_raft_voter(&self, id: i32, directory_id: Uuid) -> Result<(), ClientError> {
         let request = RemoveRaftVoterRequest {
             cluster_id: None,
@@ -96,7 +97,7 @@ impl Client {
         .await
     }
 
-    /// Has the cluster forget a controller that will not come back.
+    /// Unregisters a controller that has been removed permanently.
     pub async fn unregister_controller(&self, id: i32) -> Result<(), ClientError> {
         let request = UnregisterControllerRequest { controller_id: id };
         self.administer(&format!("unregistering controller {id}"), &request, |response| {
@@ -105,7 +106,8 @@ impl Client {
         .await
     }
 
-    /// Has the quorum keep its voters itself (`kraft.version` 1), which cannot be undone; whether it did not until now.
+    /// Upgrades to a dynamic quorum (`kraft.version` 1), which cannot be undone. Returns whether the quorum
+    /// was static before.
     pub async fn let_voters_change(&self) -> Result<bool, ClientError> {
         let features = self.describe_features(None).await?;
         if features
@@ -118,12 +120,13 @@ impl Client {
         let levels = BTreeMap::from([(KRAFT_VERSION.to_owned(), 1)]);
         let updated = self.update_features(&levels, FeatureChange::Upgrade, CreateMode::Create);
         for (_, outcome) in updated.await? {
-            outcome.map_err(|error| ClientError::broker("raising kraft.version", error))?;
+            outcome.map_err(|error| ClientError::broker("upgrading kraft.version", error))?;
         }
         Ok(true)
     }
 
-    /// Has the controller of an id vote no more, whichever disk it had; whether it did. May be called again.
+    /// Removes the voter with this node id, whatever its directory id. Returns whether it was a voter. Safe
+    /// to retry.
     pub async fn remove_voter(&self, id: i32) -> Result<bool, ClientError> {
         let quorum = self.describe_quorum().await?;
         let Some(voter) = quorum.voters.iter().find(|voter| voter.id == id) else {

@@ -6,9 +6,9 @@ use wire::records::{
     BatchHeader, DecompressionLimit, Entry, HeaderRefs, RecordError, RecordRefs, TimestampType, decompress,
 };
 
-/// Records that were written together to one partition: checked, decompressed, and never none.
+/// A record batch from one partition: validated, decompressed and never empty.
 ///
-/// A batch that came uncompressed is a slice of the broker's answer, and keeps all of that in memory.
+/// An uncompressed batch is a slice of the fetch response, and keeps the whole response in memory.
 #[derive(Clone, Debug)]
 pub struct ConsumerBatch {
     partition: TopicPartition,
@@ -23,15 +23,15 @@ pub struct ConsumerBatch {
 /// A record of a [`ConsumerBatch`].
 #[derive(Clone, Copy, Debug)]
 pub struct BorrowedRecord<'a> {
-    /// The place in its partition.
+    /// The offset in the partition.
     pub offset: i64,
-    /// Milliseconds since 1970; -1 in the oldest format, which has none.
+    /// The timestamp in milliseconds since the Unix epoch; -1 in message format v0, which has none.
     pub timestamp: i64,
     /// The key.
     pub key: Option<&'a [u8]>,
     /// The value.
     pub value: Option<&'a [u8]>,
-    /// The headers, in order: an iterator that parses them when it is asked.
+    /// An iterator that parses the headers lazily, in order.
     pub headers: HeaderRefs<'a>,
 }
 
@@ -72,32 +72,32 @@ impl ConsumerBatch {
         self.payload.len()
     }
 
-    /// The partition.
+    /// Returns the partition.
     pub fn partition(&self) -> &TopicPartition {
         &self.partition
     }
 
-    /// How many records it has; at least one.
+    /// Returns the number of records, which is at least one.
     pub fn record_count(&self) -> usize {
         self.count
     }
 
-    /// The offset to commit when all its records are dealt with.
+    /// Returns the offset to commit after processing all records in the batch.
     pub fn next_offset(&self) -> i64 {
         self.header.last_offset().0.saturating_add(1)
     }
 
-    /// The epoch of the leader that took it; -1 in old formats.
+    /// Returns the leader epoch of the batch; -1 in old message formats.
     pub fn leader_epoch(&self) -> i32 {
         self.header.leader_epoch.0
     }
 
-    /// Who set the timestamps; `None` where there are none.
+    /// Returns the timestamp type; `None` if the records have no timestamps.
     pub fn timestamp_type(&self) -> Option<TimestampType> {
         self.timestamp_type
     }
 
-    /// The records, in order.
+    /// Returns an iterator over the records, in offset order.
     #[inline]
     pub fn records(&self) -> BorrowedRecords<'_> {
         BorrowedRecords {
@@ -107,7 +107,8 @@ impl ConsumerBatch {
         }
     }
 
-    /// A key or value to keep beyond the batch. Shares the batch's memory; bytes from elsewhere are copied.
+    /// Returns a key or value as `Bytes` that can outlive the batch. Shares the batch's memory, and copies
+    /// `part` only if it is not from this batch.
     pub fn share(&self, part: &[u8]) -> Bytes {
         let (whole, inner) = (self.payload.as_ptr_range(), part.as_ptr_range());
         if whole.start <= inner.start && inner.end <= whole.end {
@@ -127,7 +128,7 @@ impl<'a> IntoIterator for &'a ConsumerBatch {
     }
 }
 
-/// The records of a batch; see [`ConsumerBatch::records`].
+/// An iterator over the records of a batch. See [`ConsumerBatch::records`].
 #[derive(Clone, Debug)]
 pub struct BorrowedRecords<'a> {
     batch: &'a ConsumerBatch,

@@ -73,7 +73,7 @@ pub(crate) async fn find(
             }
             OffsetReset::None => {
                 found.failure = Some(ClientError::refused(format!(
-                    "there is no offset to read {partition} from, and auto.offset.reset is `none`"
+                    "no initial offset for {partition}, and auto.offset.reset is `none`"
                 )));
                 continue;
             }
@@ -116,7 +116,7 @@ impl Beginnings {
             let outcome = match listed.as_ref().map(|listed| listed.get(&partition)) {
                 Ok(Some(outcome)) => outcome
                     .clone()
-                    .map_err(|error| ClientError::broker(format!("finding an end of {partition}"), error)),
+                    .map_err(|error| ClientError::broker(format!("resetting the offset of {partition}"), error)),
                 Ok(None) => Err(without_leader()),
                 Err(error) => Err(error.clone()),
             };

@@ -161,7 +161,7 @@ impl Leader {
         let chosen = joined.protocol_name.as_deref().unwrap_or_default();
         let Some(assignor) = self.assignors.iter().find(|it| it.name() == chosen) else {
             return Err(ClientError::refused(format!(
-                "the group chose the assignor `{chosen}`, which this consumer has not offered"
+                "the group selected assignor `{chosen}`, which this consumer is not configured with"
             )));
         };
         let topics: BTreeSet<&Arc<str>> = members.iter().flat_map(|member| &member.topics).collect();

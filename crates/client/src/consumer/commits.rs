@@ -16,22 +16,23 @@ use crate::client::Client;
 use crate::error::ClientError;
 use crate::member::link::Standing;
 
-/// Of each partition the next offset to read.
+/// The offset of the next record to consume, for each partition.
 pub type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
 
 /// Of each partition the id of the topic that its offset was read from. Zero, or no entry, where that is not known.
 pub type TopicIds = BTreeMap<TopicPartition, Uuid>;
 
-/// Who a member of a group is at present: offsets count under it only while the group agrees (KIP-447).
+/// A member's current identity in its group. The coordinator accepts offsets only while it is valid
+/// (KIP-447).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GroupMetadata {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// The generation of a classic group, the member's epoch in the others; -1 for who is no member.
+    /// The generation in a classic group, otherwise the member epoch; -1 for a non-member.
     pub generation: i32,
-    /// The member; empty for who is none.
+    /// The member id; empty for a non-member.
     pub member_id: String,
-    /// The name of a static member.
+    /// The `group.instance.id` of a static member.
     pub group_instance_id: Option<String>,
 }
 
@@ -149,12 +150,13 @@ impl Identity {
 
 type Outcome = Option<Result<(), ClientError>>;
 
-/// A commit that goes on by itself. Await it for its outcome, or drop it: a failure is logged and counted either way.
+/// A commit running in the background. Await it for the result, or drop it. A failure is logged and counted
+/// either way.
 #[derive(Clone, Debug)]
 pub struct PendingCommit(watch::Receiver<Outcome>);
 
 impl PendingCommit {
-    /// How it has ended; `None` while it is under way.
+    /// Returns the result; `None` while the commit is in progress.
     pub fn outcome(&self) -> Option<Result<(), ClientError>> {
         self.0.borrow().clone()
     }
@@ -275,7 +277,7 @@ async fn work_off(client: Client, queue: Queue) {
                 metrics::histogram!("kafka_consumer_commit_latency_seconds", &labels).record(began.elapsed());
             }
             Err(error) => {
-                tracing::warn!(group, %error, "offsets were not committed");
+                tracing::warn!(group, %error, "offset commit failed");
                 metrics::counter!("kafka_consumer_commit_failed_total", &labels).increment(1);
             }
         }

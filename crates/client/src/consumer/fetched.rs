@@ -247,7 +247,7 @@ impl Fetched {
 
     fn corrupt(&self, reason: &str) -> ClientError {
         ClientError::refused(format!(
-            "{} cannot be read at offset {}: {reason}; seek past it to go on",
+            "cannot read {} at offset {}: {reason}; seek past it to continue",
             self.partition, self.next_offset
         ))
     }

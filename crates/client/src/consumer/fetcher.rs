@@ -116,7 +116,7 @@ impl Fetcher {
     /// A partition cannot be read for now: its leader may have moved.
     pub(crate) fn unreadable(&mut self, partition: &TopicPartition, error: &ClientError) {
         self.failing
-            .failed("reading from", partition, Instant::now(), error);
+            .failed("fetching from", partition, Instant::now(), error);
         self.stale.insert(partition.topic.clone());
     }
 

@@ -5,32 +5,33 @@ use model::TopicPartition;
 use crate::consumer::Consumer;
 
 impl Consumer {
-    /// Gives out no records of these partitions until they are resumed; those that are not assigned are passed over.
+    /// Stops returning records from these partitions until they are resumed. Ignores partitions that are not
+    /// assigned.
     ///
-    /// What was fetched of them is kept, two answers each at most, and nothing more is fetched. A seek leaves a partition
-    /// paused; one that is taken away and assigned again is not paused any more.
+    /// Records already fetched, at most two responses per partition, are kept, and fetching stops. A
+    /// partition stays paused after a seek, but not after it is revoked and assigned again.
     pub fn pause(&mut self, partitions: &[TopicPartition]) {
         for partition in partitions {
             self.positions.change(partition, |it| it.is_paused = true);
         }
     }
 
-    /// Gives out the records of these partitions again, from where they were paused.
+    /// Resumes paused partitions from their current position.
     pub fn resume(&mut self, partitions: &[TopicPartition]) {
         for partition in partitions {
             self.positions.change(partition, |it| it.is_paused = false);
         }
     }
 
-    /// The partitions that are paused, in order.
+    /// Returns the paused partitions, sorted.
     pub fn paused(&self) -> Vec<TopicPartition> {
         let paused = self.positions.iter().filter(|(_, position)| position.is_paused);
         paused.map(|(partition, _)| partition.clone()).collect()
     }
 
-    /// How many offsets lie between the position and the end of a partition, as the last fetch of it saw that: the high
-    /// watermark, or the last stable offset for `read_committed`. `None` before the first fetch, and while the position is
-    /// not known. Sends no request.
+    /// Returns the lag of a partition in offsets, as of the last fetch: the distance from the position to the
+    /// high watermark, or to the last stable offset with `read_committed`. Returns `None` before the first
+    /// fetch and while the position is unknown. Sends no request.
     pub fn lag(&self, partition: &TopicPartition) -> Option<i64> {
         self.positions.get(partition)?.lag()
     }

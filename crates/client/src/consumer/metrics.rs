@@ -9,34 +9,34 @@ use model::TopicPartition;
 use crate::consumer::positions::Positions;
 use crate::error::ClientError;
 
-/// What a consumer did so far.
+/// A consumer's cumulative statistics.
 ///
-/// A recorder of the `metrics` crate that is installed before the consumer is made is told these with every answer to a
-/// fetch, all with the label `client_id`:
+/// If a recorder for the `metrics` crate is installed before the consumer is created, each fetch response
+/// also updates these metrics, all with the label `client_id`:
 ///
-/// | Name | Kind | |
+/// | Name | Type | Description |
 /// |---|---|---|
-/// | `kafka_consumer_fetches_total` | counter | requests answered or given up |
-/// | `kafka_consumer_fetch_errors_total` | counter | those that failed as a whole |
-/// | `kafka_consumer_fetch_duration_seconds` | histogram | waiting for records included |
-/// | `kafka_consumer_bytes_total` | counter | bytes of batches, as they came |
-/// | `kafka_consumer_records_total` | counter | records given out |
-/// | `kafka_consumer_lag` | gauge | by `topic` and `partition`, in offsets; 0 once it is given up |
+/// | `kafka_consumer_fetches_total` | counter | fetch requests that completed or failed |
+/// | `kafka_consumer_fetch_errors_total` | counter | fetch requests that failed as a whole |
+/// | `kafka_consumer_fetch_duration_seconds` | histogram | fetch latency, including the wait for records |
+/// | `kafka_consumer_bytes_total` | counter | bytes of fetched batches, before decompression |
+/// | `kafka_consumer_records_total` | counter | records returned to the application |
+/// | `kafka_consumer_lag` | gauge | by `topic` and `partition`, in offsets; 0 once it is unassigned |
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ConsumerMetrics {
-    /// Records that were given out.
+    /// The number of records returned to the application.
     pub records: u64,
-    /// Bytes of batches that were fetched.
+    /// The total size of fetched batches in bytes.
     pub bytes: u64,
-    /// Fetch requests that were answered or given up.
+    /// The number of fetch requests that completed or failed.
     pub fetches: u64,
-    /// How long they took together, waiting for records included.
+    /// The total fetch latency, including the time that brokers waited for records.
     pub fetch_time: Duration,
-    /// How long the longest of them took.
+    /// The maximum fetch latency.
     pub fetch_time_max: Duration,
-    /// How often it got partitions of its group after it had none.
+    /// The number of times that the consumer received an assignment after having no partitions.
     pub rebalances: u64,
-    /// How long it had none while it wanted some.
+    /// The total time spent without partitions while waiting for an assignment.
     pub rebalance_time: Duration,
 }
 

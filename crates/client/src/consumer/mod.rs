@@ -69,7 +69,7 @@ enum Interest {
     Regex(String),
 }
 
-/// Reads records.
+/// A client that consumes records, as a member of a consumer group or from manually assigned partitions.
 #[derive(Debug)]
 pub struct Consumer {
     client: Client,
@@ -89,7 +89,7 @@ impl Consumer {
         &self.client
     }
 
-    /// A consumer that reads nothing yet; must be made inside a tokio runtime.
+    /// Creates a consumer with no subscription or assignment. Must be called inside a tokio runtime.
     pub fn new(client: Client, config: ConsumerConfig) -> Result<Consumer, ClientError> {
         Ok(Consumer {
             fetcher: Fetcher::new(client.clone(), config.clone()),
@@ -103,7 +103,7 @@ impl Consumer {
         })
     }
 
-    /// Reads these partitions, whatever other consumers read. One that had subscribed leaves its group.
+    /// Assigns partitions manually, without group coordination. A subscribed consumer leaves its group.
     pub fn assign(&mut self, partitions: &[TopicPartition]) {
         if self.interest.is_subscription() {
             self.withdraw();
@@ -112,17 +112,17 @@ impl Consumer {
         self.positions.assign(partitions);
     }
 
-    /// What it did so far.
+    /// Returns the consumer's cumulative statistics.
     pub fn metrics(&self) -> ConsumerMetrics {
         self.fetcher.metrics.clone()
     }
 
-    /// The partitions this consumer has now.
+    /// Returns the currently assigned partitions.
     pub fn assignment(&self) -> Vec<TopicPartition> {
         self.positions.keys()
     }
 
-    /// The offset of the next record of a partition, once it is known.
+    /// Returns the offset of the next record to consume from a partition; `None` until it is known.
     pub fn position(&self, partition: &TopicPartition) -> Option<i64> {
         match self.positions.get(partition)?.place {
             Place::At { offset, .. } => Some(offset),
@@ -130,7 +130,8 @@ impl Consumer {
         }
     }
 
-    /// The leader epoch of the record before [`Consumer::position`], where it is known: commit it with that offset.
+    /// Returns the leader epoch of the record before [`Consumer::position`], if known. Commit it with that
+    /// offset.
     pub fn position_epoch(&self, partition: &TopicPartition) -> Option<i32> {
         match self.positions.get(partition)?.place {
             Place::At { leader_epoch, .. } if leader_epoch >= 0 => Some(leader_epoch),
@@ -138,13 +139,13 @@ impl Consumer {
         }
     }
 
-    /// Reads on from another offset.
+    /// Sets the offset of the next record to consume from a partition.
     pub fn seek(&mut self, partition: &TopicPartition, offset: i64) -> Result<(), ClientError> {
         self.seek_with_epoch(partition, offset, -1)
     }
 
-    /// The same with the leader epoch of the record before that offset, or -1. With an epoch the consumer detects a
-    /// truncated log, and does not let a deposed leader reset its position (KIP-320).
+    /// Like [`Consumer::seek`], with the leader epoch of the record before `offset`, or -1. With an epoch,
+    /// the consumer detects log truncation and does not let a stale leader reset its position (KIP-320).
     pub fn seek_with_epoch(
         &mut self,
         partition: &TopicPartition,
@@ -154,8 +155,9 @@ impl Consumer {
         self.move_to(partition, Place::At { offset, leader_epoch })
     }
 
-    /// Reads again from a record that this consumer has returned, given with its leader epoch or -1. Unlike a seek, this
-    /// keeps in mind which topic the record was in, so the offset is not used for a successor of that topic.
+    /// Seeks back to a record that this consumer has returned, given its offset and its leader epoch or -1.
+    /// Unlike a seek, this retains the topic id, so the offset is not applied to a re-created topic of the
+    /// same name.
     pub fn rewind(
         &mut self,
         partition: &TopicPartition,
@@ -171,7 +173,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// Reads on from the first record, from the end, or from some time ago.
+    /// Seeks to the beginning or end of a partition, or to a duration before now.
     pub fn seek_to(&mut self, partition: &TopicPartition, end: OffsetReset) -> Result<(), ClientError> {
         self.move_to(partition, Place::End(end))
     }
@@ -188,10 +190,13 @@ impl Consumer {
         Ok(())
     }
 
-    /// Waits for records, at most `timeout`. An empty answer means that there were none, that the group rebalances, or
-    /// that a position moved past what nobody is shown, such as the marker of a transaction.
-    /// It gives `max.poll.records` at most, and no more once it has 64 MiB.
-    /// Dropping it loses nothing: the next poll goes on where this one was.
+    /// Waits up to `timeout` for records. Returns at most `max.poll.records` records, and stops adding
+    /// records at 64 MiB.
+    ///
+    /// The result is empty if no records arrived, the group is rebalancing, or a position only advanced past
+    /// records that are never returned, such as transaction markers.
+    ///
+    /// Cancel safe: if the future is dropped, no records are lost and the next poll continues.
     pub async fn poll(&mut self, timeout: Duration) -> Result<Vec<ConsumerRecord>, ClientError> {
         let mut records = UpTo::new(self.config.max_poll_records);
         self.poll_into(&mut records, timeout).await?;
@@ -209,9 +214,12 @@ impl Consumer {
         Ok(())
     }
 
-    /// As [`Consumer::poll`], but also tells when partitions come and go, so that the application can act at that moment,
-    /// with calls that wait. The rebalance goes on with the next call, for which there is `max.poll.interval.ms`.
-    /// Dropping it loses neither records nor events; the other ways to read pass over the events.
+    /// Like [`Consumer::poll`], but also reports assignment changes, so that the application can react to
+    /// them with async calls. The rebalance continues at the next call, which must come within
+    /// `max.poll.interval.ms`.
+    ///
+    /// Cancel safe: dropping the future loses neither records nor events. The other read methods skip the
+    /// events.
     ///
     /// ```no_run
     /// # use gracchus_client::{ClientError, Consumer, ConsumerEvent};
@@ -341,11 +349,11 @@ impl Consumer {
         if !error.is_retriable() {
             return Err(error);
         }
-        tracing::debug!(%error, "looking for positions again");
+        tracing::debug!(%error, "cannot update fetch positions; retrying");
         Ok(())
     }
 
-    /// The partitions of a topic, to assign them.
+    /// Returns the partitions of a topic, for use with [`Consumer::assign`].
     pub async fn partitions_of(&self, topic: &str) -> Result<Vec<TopicPartition>, ClientError> {
         let topic = self.client.topic(topic, WhenMissing::Fail).await?;
         let partitions = topic.partitions.iter();

@@ -12,15 +12,18 @@ use crate::consumer::positions::Place;
 use crate::error::ClientError;
 
 impl Consumer {
-    /// Reads on from the first record whose timestamp is at least this, in milliseconds since 1970, or from the end where
-    /// there is none. The next poll looks it up; until then the partition has no position.
+    /// Seeks to the first record whose timestamp is at or after `timestamp`, in milliseconds since the Unix
+    /// epoch, or to the end if there is none. The next poll looks up the offset; until then the partition has
+    /// no position.
     pub fn seek_to_time(&mut self, partition: &TopicPartition, timestamp: i64) -> Result<(), ClientError> {
         self.move_to(partition, Place::Time(timestamp.max(0)))
     }
 
-    /// Of each partition, assigned or not, the first record whose timestamp is at least the given one; its `offset` is
-    /// `None` where there is none. One request to each leader; fails when any partition does,
-    /// or does not turn up within three seconds.
+    /// Looks up, in each partition, the first record whose timestamp is at or after the given one. Its
+    /// `offset` is `None` if there is no such record. The partitions need not be assigned.
+    ///
+    /// Sends one request per leader. Fails if any partition fails or does not appear in the metadata within
+    /// three seconds.
     pub async fn offsets_for_times(
         &self,
         timestamps: &BTreeMap<TopicPartition, i64>,
@@ -31,7 +34,8 @@ impl Consumer {
         self.find_offsets(wanted.collect()).await
     }
 
-    /// The first offset of each partition, assigned or not. One request to each leader; fails when any partition does.
+    /// Returns the log start offset of each partition, assigned or not. Sends one request per leader, and
+    /// fails if any partition fails.
     pub async fn beginning_offsets(
         &self,
         partitions: &[TopicPartition],
@@ -39,8 +43,8 @@ impl Consumer {
         self.find_ends(partitions, OffsetSpec::Earliest).await
     }
 
-    /// The same for the offset behind the last record that may be read: the high watermark, or the last stable offset for
-    /// `read_committed`.
+    /// Like [`Consumer::beginning_offsets`], but returns the end offsets: the high watermark, or the last
+    /// stable offset with `read_committed`.
     pub async fn end_offsets(
         &self,
         partitions: &[TopicPartition],
@@ -83,7 +87,7 @@ impl Consumer {
         let checked = found.into_iter().map(|(partition, outcome)| match outcome {
             Ok(found) => Ok((partition, found)),
             Err(error) => Err(ClientError::broker(
-                format!("finding an offset of {partition}"),
+                format!("listing offsets of {partition}"),
                 error,
             )),
         });

@@ -15,12 +15,13 @@ use crate::consumer::{Consumer, ConsumerBatch, ConsumerRecord};
 use crate::error::ClientError;
 
 impl Consumer {
-    /// As [`Consumer::poll`], but gives whole batches whose records are borrowed: the cheapest way to read.
+    /// Like [`Consumer::poll`], but returns whole batches with borrowed records. This is the cheapest way to
+    /// consume.
     ///
-    /// Batches are added until there are `max.poll.records` records or 64 MiB, so the last one may go beyond that.
-    /// Positions, and so commits, are behind all of them when this returns. Markers, aborted transactions under
-    /// `read_committed` and records before the position are left out. A batch that decompresses to more than
-    /// `max.decompressed.batch.bytes` is an error.
+    /// Batches are added until they hold `max.poll.records` records or 64 MiB, so the last one may exceed the
+    /// limit. On return, positions and therefore commits are past all returned batches. Transaction markers,
+    /// aborted transactions with `read_committed`, and records before the position are skipped. A batch that
+    /// decompresses to more than `max.decompressed.batch.bytes` is an error.
     ///
     /// ```no_run
     /// # async fn count(consumer: &mut gracchus_client::Consumer) -> Result<(), gracchus_client::ClientError> {
@@ -37,10 +38,10 @@ impl Consumer {
         Ok(batches.items)
     }
 
-    /// Waits for the next record, however long that takes. Counts as a poll, and fails as one does.
+    /// Waits for the next record, without a timeout. Counts as a poll, and returns the same errors.
     ///
-    /// The position moves behind this record alone, so a commit covers no record that the caller has not had. Dropping the
-    /// future loses nothing.
+    /// The position advances past this record only, so a commit never covers a record that the caller has not
+    /// received. Cancel safe.
     pub async fn recv(&mut self) -> Result<ConsumerRecord, ClientError> {
         let mut next = self.fetcher.next_at_hand(&mut self.positions);
         loop {
@@ -51,9 +52,11 @@ impl Consumer {
         }
     }
 
-    /// The records as a stream that never ends, not after an error either: [`Consumer::recv`] again and again.
+    /// Returns an endless stream that calls [`Consumer::recv`] repeatedly. The stream continues after an
+    /// error.
     ///
-    /// Dropping it loses nothing, and making one costs nothing: drop it to commit by hand or to seek.
+    /// Creating the stream is free and dropping it loses no records, so drop it to commit manually or to
+    /// seek.
     pub fn stream(&mut self) -> RecordStream<'_> {
         RecordStream {
             consumer: Some(self),
@@ -65,8 +68,8 @@ impl Consumer {
 type Received = Result<ConsumerRecord, ClientError>;
 type Receiving<'a> = Pin<Box<dyn Future<Output = (&'a mut Consumer, Received)> + Send + 'a>>;
 
-/// The records of a consumer; see [`Consumer::stream`].
-#[must_use = "a stream does nothing unless it is polled"]
+/// A stream of a consumer's records. See [`Consumer::stream`].
+#[must_use = "streams do nothing unless polled"]
 pub struct RecordStream<'a> {
     /// Here between two records, and with `receiving` while one is waited for.
     consumer: Option<&'a mut Consumer>,

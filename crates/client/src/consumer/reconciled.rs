@@ -169,7 +169,7 @@ impl Protocol for Heartbeats {
     type Event = (u64, Partitions);
     const KIND: &'static str = "consumer";
     const REMEDY: &'static str =
-        "those of KIP-848 take Apache Kafka 4.0 or later: set group.protocol=classic";
+        "KIP-848 requires Apache Kafka 4.0 or later; set group.protocol=classic";
 
     fn request(&mut self, who: &GroupMetadata, report: &Report) -> ConsumerGroupHeartbeatRequest {
         let mut request = ConsumerGroupHeartbeatRequest {
@@ -211,7 +211,7 @@ impl Protocol for Heartbeats {
     fn fit(request: &mut ConsumerGroupHeartbeatRequest, version: i16) -> Result<(), ClientError> {
         if version == 0 && request.subscribed_topic_regex.is_some() {
             return Err(ClientError::refused(
-                "this broker does not match topics by a regular expression; use subscribe_pattern",
+                "the broker does not support regular expression subscriptions; use subscribe_pattern",
             ));
         }
         Ok(())
@@ -251,7 +251,7 @@ impl Protocol for Heartbeats {
         };
         match looked {
             Ok(()) => self.looked_for = wanted.clone(),
-            Err(error) => tracing::debug!(%error, "the names of topics are not known"),
+            Err(error) => tracing::debug!(%error, "cannot resolve the ids of assigned topics to names"),
         }
         self.hand_over(post);
         self.target.is_none() && self.looked_for == *wanted

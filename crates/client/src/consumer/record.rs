@@ -9,13 +9,13 @@ use wire::records::{RecordHeaders, TimestampType};
 pub struct ConsumerRecord {
     /// The partition.
     pub partition: TopicPartition,
-    /// The place in it.
+    /// The offset in the partition.
     pub offset: i64,
-    /// Milliseconds since 1970; -1 in the oldest format, which has none.
+    /// The timestamp in milliseconds since the Unix epoch; -1 in message format v0, which has none.
     pub timestamp: i64,
-    /// Who set the timestamp; `None` where there is none.
+    /// The timestamp type; `None` if the record has no timestamp.
     pub timestamp_type: Option<TimestampType>,
-    /// The epoch of the leader that took it; -1 in old formats.
+    /// The leader epoch of the record; -1 in old message formats.
     pub leader_epoch: i32,
     /// The key.
     pub key: Option<Bytes>,

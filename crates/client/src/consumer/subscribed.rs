@@ -22,16 +22,19 @@ use crate::error::ClientError;
 use crate::metadata::Metadata;
 use crate::patience::Patience;
 
-/// What [`Consumer::next_event`] brings. No list of partitions is empty.
+/// An event from [`Consumer::next_event`]. Partition lists are never empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ConsumerEvent {
-    /// Records, as [`Consumer::poll`] gives them; none when the time is over.
+    /// Records, as [`Consumer::poll`] returns them; empty if the timeout expired.
     Records(Vec<ConsumerRecord>),
-    /// These partitions go with the next call, and are this consumer's until then: finish with their records, and commit.
+    /// These partitions will be revoked at the next call. The consumer owns them until then: finish
+    /// processing their records, and commit.
     Revoking(Vec<TopicPartition>),
-    /// These partitions have come, and nothing of them is fetched yet: the moment to seek or to pause.
+    /// These partitions were assigned, and nothing has been fetched from them yet. Seek or pause now if
+    /// needed.
     Assigned(Vec<TopicPartition>),
-    /// These partitions are gone without notice, and others may be reading them: it is too late to commit.
+    /// These partitions were lost without revocation, and other members may already own them. It is too late
+    /// to commit.
     Lost(Vec<TopicPartition>),
 }
 
@@ -80,13 +83,14 @@ impl Group {
     pub(super) fn new(client: &Client, config: &ConsumerConfig) -> Result<Group, ClientError> {
         if config.group_remote_assignor.is_some() && config.group_protocol == GroupProtocol::Classic {
             return Err(ClientError::refused(
-                "group.remote.assignor takes group.protocol=consumer; a classic group has partition.assignment.strategy",
+                "group.remote.assignor requires group.protocol=consumer; for a classic group, set \
+                 partition.assignment.strategy",
             ));
         }
         let named = config.assignors.iter().map(|name| match Assignor::by_name(name) {
             Some(assignor) => Ok(Arc::new(assignor) as Arc<dyn PartitionAssignor>),
             None => Err(ClientError::refused(format!(
-                "there is no assignor `{name}`; there are range, roundrobin, sticky and cooperative-sticky"
+                "unknown assignor `{name}`: expected range, roundrobin, sticky or cooperative-sticky"
             ))),
         });
         Ok(Group {
@@ -140,24 +144,25 @@ impl Interest {
 }
 
 impl Consumer {
-    /// Reads a share of these topics, in place of what it has read so far, together with the other members of the group.
-    /// The next poll joins it. Fails without `group.id`.
+    /// Subscribes to topics as a member of the consumer group, replacing the previous subscription or
+    /// assignment. The next poll joins the group. Fails without `group.id`.
     pub fn subscribe(&mut self, topics: &[String]) -> Result<(), ClientError> {
         self.take_interest(Interest::Topics(
             topics.iter().map(|topic| Arc::from(topic.as_str())).collect(),
         ))
     }
 
-    /// Reads a share of all topics whose whole name matches, but the broker's own. For those made later it lists all
-    /// topics every `metadata.max.age.ms`. The next poll joins the group.
+    /// Subscribes to all non-internal topics whose entire name matches `pattern`. The consumer lists all
+    /// topics every `metadata.max.age.ms` to discover new ones. The next poll joins the group.
     pub fn subscribe_pattern(&mut self, pattern: &str) -> Result<(), ClientError> {
         let pattern = Regex::new(&format!("^(?:{pattern})$")).map_err(|error| {
-            ClientError::refused(format!("`{pattern}` is no regular expression: {error}"))
+            ClientError::refused(format!("invalid regular expression `{pattern}`: {error}"))
         })?;
         self.subscribe_matching(TopicPattern::Rust(pattern))
     }
 
-    /// As [`Consumer::subscribe_pattern`], in the syntax of `java.util.regex`, which has look-around.
+    /// Like [`Consumer::subscribe_pattern`], with the syntax of `java.util.regex`, which supports
+    /// look-around.
     pub fn subscribe_java_pattern(&mut self, pattern: &str) -> Result<(), ClientError> {
         let pattern = text::regex::java(pattern).map_err(|error| {
             ClientError::refused(format!("invalid regular expression `{pattern}`: {error}"))
@@ -173,12 +178,14 @@ impl Consumer {
         })
     }
 
-    /// As [`Consumer::subscribe_pattern`], but the broker matches, by the syntax of RE2/J, and so finds new topics sooner. Takes
-    /// `group.protocol=consumer`; of an expression that is none the next polls tell.
+    /// Like [`Consumer::subscribe_pattern`], but the broker evaluates the expression, in RE2/J syntax, and so
+    /// discovers new topics sooner. Requires `group.protocol=consumer`. Later polls report an invalid
+    /// expression.
     pub fn subscribe_regex(&mut self, regex: &str) -> Result<(), ClientError> {
         if self.is_classic() || regex.is_empty() {
             return Err(ClientError::refused(
-                "a broker matches topics only with group.protocol=consumer and an expression; use subscribe_pattern",
+                "subscribe_regex requires group.protocol=consumer and a non-empty expression; use \
+                 subscribe_pattern",
             ));
         }
         self.take_interest(Interest::Regex(regex.to_owned()))
@@ -186,7 +193,7 @@ impl Consumer {
 
     fn take_interest(&mut self, interest: Interest) -> Result<(), ClientError> {
         if self.config.group_id.is_none() {
-            return Err(ClientError::refused("subscribing takes a group; set group.id"));
+            return Err(ClientError::refused("subscribing requires a consumer group; set group.id"));
         }
         if !self.interest.is_subscription() {
             self.positions.assign(&[]);
@@ -202,20 +209,22 @@ impl Consumer {
         Ok(())
     }
 
-    /// Has a classic group divide partitions by these, the best first, in place of `partition.assignment.strategy`.
-    /// Fails once the consumer has subscribed, or with `group.protocol=consumer`.
+    /// Sets custom assignors for a classic group, in order of preference, overriding
+    /// `partition.assignment.strategy`. Fails after subscribing, or with `group.protocol=consumer`.
     pub fn set_assignors(&mut self, assignors: Vec<Arc<dyn PartitionAssignor>>) -> Result<(), ClientError> {
         if self.interest.is_subscription() || !self.is_classic() || assignors.is_empty() {
             return Err(ClientError::refused(
-                "at least one assignor is set before subscribing, with group.protocol=classic",
+                "set_assignors requires group.protocol=classic and at least one assignor, and must be \
+                 called before subscribing",
             ));
         }
         self.group.assignors = assignors.into();
         Ok(())
     }
 
-    /// Reads nothing any more: commits where it commits by itself, gives up all partitions without an event, and leaves
-    /// the group. The error is that of the commit. When this is dropped, all of it goes on.
+    /// Commits if automatic commits are enabled, releases all partitions without an event, and leaves the
+    /// group. Returns the commit's error, if any. If the future is dropped, all of this continues in the
+    /// background.
     pub async fn unsubscribe(&mut self) -> Result<(), ClientError> {
         let parting = self.withdraw();
         self.finish_leaving().await;
@@ -227,48 +236,53 @@ impl Consumer {
         }
     }
 
-    /// [`Consumer::unsubscribe`] for good. It waits for the commits that are under way.
+    /// Closes the consumer: calls [`Consumer::unsubscribe`] and waits for pending commits.
     pub async fn close(mut self) -> Result<(), ClientError> {
         self.unsubscribe().await
     }
 
-    /// Has the next poll join a classic group again, as when an assignor's user data has changed. The group rebalances if
-    /// this is its leader or says something new. Where the broker assigns, this does nothing.
+    /// Makes the next poll rejoin a classic group, for example after an assignor's user data has changed. The
+    /// group rebalances if this member is the leader or its subscription data has changed. Has no effect with
+    /// `group.protocol=consumer`.
     pub fn enforce_rebalance(&mut self) {
         self.group.share.has_to_join |= self.is_classic() && self.interest.is_subscription();
     }
 
-    /// Who it is in its group, for a producer that commits offsets in a transaction; `None` without `group.id`.
+    /// Returns the group metadata that a producer needs to commit offsets in a transaction; `None` without
+    /// `group.id`.
     pub fn group_metadata(&self) -> Option<GroupMetadata> {
         self.identity().map(|identity| identity.group)
     }
 
-    /// Commits the positions of all partitions, and waits until that is done. When this is dropped, the commit goes on.
+    /// Commits the positions of all assigned partitions, and waits for the result. If the future is dropped,
+    /// the commit continues.
     pub async fn commit(&mut self) -> Result<(), ClientError> {
         self.commit_in_background()?.await
     }
 
-    /// Commits these offsets: of each partition the next one to read. When this is dropped, the commit goes on.
+    /// Commits the given offsets, each the offset of the next record to consume. If the future is dropped,
+    /// the commit continues.
     pub async fn commit_offsets(&mut self, offsets: &Offsets) -> Result<(), ClientError> {
         self.commit_offsets_in_background(offsets.clone())?.await
     }
 
-    /// Begins to commit the positions of all partitions. Commits keep their order, those that wait for their turn become
-    /// one request with one outcome, and no partition is given up before they have ended. Fails without `group.id`.
+    /// Starts committing the positions of all assigned partitions. Commits are sent in order, and queued
+    /// commits are merged into one request with one result. No partition is revoked until they complete.
+    /// Fails without `group.id`.
     pub fn commit_in_background(&mut self) -> Result<PendingCommit, ClientError> {
         self.commit_offsets_in_background(offsets_of(&self.positions))
     }
 
-    /// The same with these offsets.
+    /// Like [`Consumer::commit_in_background`], with the given offsets.
     pub fn commit_offsets_in_background(&mut self, offsets: Offsets) -> Result<PendingCommit, ClientError> {
         let identity = self.identity().ok_or_else(without_group)?;
         let ids = self.topic_ids(&offsets);
         Ok(self.group.commits.begin(identity, offsets, ids))
     }
 
-    /// The ids of the topics that this consumer has read these offsets from. Its own commits use them, and fail with
-    /// `UNKNOWN_TOPIC_ID` for a topic that was re-created since. For a transaction, pass them to
-    /// [`Producer::send_offsets_with_ids`](crate::Producer::send_offsets_with_ids).
+    /// Returns the ids of the topics that this consumer read these offsets from. Its own commits use them,
+    /// and fail with `UNKNOWN_TOPIC_ID` for a topic that has since been re-created. For a transaction, pass
+    /// them to [`Producer::send_offsets_with_ids`](crate::Producer::send_offsets_with_ids).
     pub fn topic_ids(&self, offsets: &Offsets) -> TopicIds {
         let ids = offsets.iter().map(|(partition, committed)| {
             let id = self
@@ -280,8 +294,8 @@ impl Consumer {
         ids.collect()
     }
 
-    /// What the group has committed of these partitions, whoever has them, once this consumer's own commits and any open
-    /// transactions have ended. Those without an offset are left out.
+    /// Returns the group's committed offsets for the given partitions, assigned or not. Waits for this
+    /// consumer's pending commits and for open transactions. Omits partitions without a committed offset.
     pub async fn committed(&self, partitions: &[TopicPartition]) -> Result<Offsets, ClientError> {
         let identity = self.identity().ok_or_else(without_group)?;
         let _ = self.group.commits.last().await;
@@ -401,7 +415,7 @@ impl Consumer {
         }
         if let Some(patience) = &mut share.without_partitions {
             patience.failed(&ClientError::refused(
-                "its other members have them all, or its topics are not there",
+                "all partitions are assigned to other members, or the subscribed topics do not exist",
             ));
         }
         if !share.revoking.is_empty() {
@@ -501,7 +515,7 @@ impl Consumer {
             Some(patience) if !wanted.is_empty() => patience.succeeded(),
             None if wanted.is_empty() => {
                 let group = self.config.group_id.as_deref().unwrap_or_default();
-                share.without_partitions = Some(Patience::new(format!("partitions of group `{group}`")));
+                share.without_partitions = Some(Patience::new(format!("partition assignment in group `{group}`")));
             }
             still => share.without_partitions = still,
         }
@@ -560,7 +574,7 @@ impl Consumer {
         }
         let metadata = match all_topics.finished().await {
             Err(error) if error.is_retriable() => {
-                tracing::debug!(%error, "looking for topics again");
+                tracing::debug!(%error, "cannot list topics for the subscription pattern; retrying");
                 return Ok(looked.is_some());
             }
             found => found?,
@@ -578,7 +592,7 @@ impl Consumer {
 }
 
 fn without_group() -> ClientError {
-    ClientError::refused("committed offsets are those of a group; set group.id")
+    ClientError::refused("committed offsets require a consumer group; set group.id")
 }
 
 /// What is to be committed: the next offset of every partition read so far.

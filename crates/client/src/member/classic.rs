@@ -27,38 +27,39 @@ const JOIN_GRACE: Duration = Duration::from_secs(5);
 /// How long a group that has just begun gathers members (`group.initial.rebalance.delay.ms`): nobody need hear of that.
 const GATHERING: Duration = Duration::from_secs(3);
 
-/// Who a [`ClassicMember`] is.
+/// The configuration of a [`ClassicMember`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberConfig {
-    /// The group.
+    /// The group id.
     pub group_id: String,
-    /// The name of a static member, which keeps its place over a restart.
+    /// The id of a static member, which keeps its membership across a restart.
     pub group_instance_id: Option<String>,
-    /// What kind of members the group has, such as `consumer` or `connect`.
+    /// The group's protocol type, such as `consumer` or `connect`.
     pub protocol_type: String,
-    /// A member that is silent for this long is out of the group.
+    /// The coordinator removes a member that sends no heartbeat for this long.
     pub session_timeout: Duration,
-    /// The pause between heartbeats.
+    /// The interval between heartbeats.
     pub heartbeat_interval: Duration,
-    /// How long the group waits for it to join again, and how long its owner may not poll: `max.poll.interval.ms`.
+    /// How long the group waits for this member to rejoin, and the maximum time between polls:
+    /// `max.poll.interval.ms`.
     pub rebalance_timeout: Duration,
 }
 
-/// What a [`ClassicMember`] tells its owner.
+/// An event from a [`ClassicMember`].
 #[derive(Clone, Debug)]
 pub enum ClassicEvent {
-    /// The group rebalances: get ready, then [`ClassicMember::join`]. Commits still count until then.
+    /// The group is rebalancing. Prepare, then call [`ClassicMember::join`]. Commits are accepted until then.
     RebalanceNeeded,
-    /// The last join has come to its end.
+    /// The latest join completed.
     Assigned {
-        /// Who the member is now.
+        /// The member's new group metadata.
         group: GroupMetadata,
-        /// What the leader gave it; empty where that was nothing.
+        /// The assignment from the group leader; empty if it assigned nothing.
         assignment: Bytes,
     },
-    /// The group went on without this member: what it had is no longer its own. Join again; earlier joins are void.
+    /// The member was removed from the group and has lost its assignment. Join again; earlier joins are void.
     Lost,
-    /// It cannot be a member. This is the last event.
+    /// Membership failed permanently. This is the last event.
     Failed(ClientError),
 }
 
@@ -81,8 +82,8 @@ impl Wish for Join {
     }
 }
 
-/// A member of a classic group. It costs a task, and a connection of its own for joining, so that members may share a
-/// [`Client`].
+/// A member of a classic group. Each member runs one task and joins over a dedicated connection, so members
+/// can share a [`Client`].
 #[derive(Debug)]
 pub struct ClassicMember {
     /// Events have the serial number of the join that they follow.
@@ -91,11 +92,12 @@ pub struct ClassicMember {
 }
 
 impl ClassicMember {
-    /// Starts the task, which does nothing until [`ClassicMember::join`]; must be called inside a tokio runtime.
+    /// Starts the member's task, which is idle until [`ClassicMember::join`]. Must be called inside a tokio
+    /// runtime.
     ///
-    /// When this member is the leader, `assign` gets the name of the chosen protocol and the id and metadata of each
-    /// member, and yields the assignment of each id. After an error that [may pass](ClientError::is_retriable) the member
-    /// joins again; another one is its end.
+    /// When this member is the group leader, `assign` receives the selected protocol name and each member's
+    /// id and metadata, and returns the assignment for each id. After a
+    /// [retriable](ClientError::is_retriable) error the member rejoins; any other error is fatal.
     pub fn start<A, F>(client: Client, config: MemberConfig, mut assign: A) -> ClassicMember
     where
         A: FnMut(String, Vec<(String, Bytes)>) -> F + Send + 'static,
@@ -130,15 +132,15 @@ impl ClassicMember {
         ClassicMember { link, serial: 0 }
     }
 
-    /// Begins to join, or to join again, with these protocols and their metadata, the best first. What an earlier join
-    /// has brought and was not taken yet is dropped.
+    /// Starts joining or rejoining with these protocols and their metadata, in order of preference. Discards
+    /// any unread result of an earlier join.
     pub fn join(&mut self, protocols: Vec<(String, Bytes)>) {
         self.serial += 1;
         let (serial, protocols) = (self.serial, Some(protocols));
         self.link.wish(|join| *join = Join { serial, protocols });
     }
 
-    /// The next event, if there is one. Counts as a poll.
+    /// Returns the next event, if one is ready. Counts as a poll.
     pub fn try_next(&mut self) -> Option<ClassicEvent> {
         loop {
             let told = self.link.try_next()?;
@@ -148,7 +150,7 @@ impl ClassicMember {
         }
     }
 
-    /// Waits for the next event, which counts as polling. Dropping this loses nothing.
+    /// Waits for the next event. Counts as polling while it waits. Cancel safe.
     pub async fn next(&mut self) -> ClassicEvent {
         loop {
             let told = self.link.next().await;
@@ -166,12 +168,13 @@ impl ClassicMember {
         }
     }
 
-    /// The owner is alive. Without a poll for `rebalance_timeout` the member leaves, and is [`ClassicEvent::Lost`].
+    /// Records a poll. Without one for `rebalance_timeout`, the member leaves and reports
+    /// [`ClassicEvent::Lost`].
     pub fn note_poll(&self) {
         self.link.note_poll();
     }
 
-    /// Who it was after its last join.
+    /// Returns the group metadata from the last join.
     pub fn group_metadata(&self) -> GroupMetadata {
         self.link.group_metadata()
     }
@@ -180,8 +183,9 @@ impl ClassicMember {
         self.link.standing()
     }
 
-    /// Leaves the group, waiting at most five seconds for the coordinator; a static member only falls silent, and keeps
-    /// its place for `session_timeout`. Dropping the member does the same without waiting.
+    /// Leaves the group, waiting up to five seconds for the coordinator. A static member only stops sending
+    /// heartbeats, and remains a member for `session_timeout`. Dropping the member does the same without
+    /// waiting.
     pub async fn leave(self) {
         self.link.leave().await;
     }
@@ -279,7 +283,7 @@ impl Task {
             if !rebalances && !error.is_retriable() {
                 return Err(error);
             }
-            tracing::debug!(group = self.who.group_id, %error, "joining again");
+            tracing::debug!(group = self.who.group_id, %error, "rejoining the group");
             patience.failed(&error);
             sleep(backoff.pause()).await;
         }
@@ -407,7 +411,7 @@ impl Task {
         };
         // A leave that does not arrive holds up the whole group until the session is over.
         let (client, group) = (&self.client, &self.who.group_id);
-        let leaving = client.retry("leaving a group", || {
+        let leaving = client.retry("leaving the group", || {
             client.call_coordinator(group, &request, |left| {
                 BrokerError::check(left.error_code, None).map_err(|error| ClientError::broker(group, error))
             })
@@ -415,7 +419,7 @@ impl Task {
         if !matches!(timeout(LEAVE_TIMEOUT, leaving).await, Ok(Ok(_))) {
             tracing::debug!(
                 group = self.who.group_id,
-                "the coordinator did not confirm the leave"
+                "the coordinator did not acknowledge leaving the group"
             );
         }
         self.forget_member();

@@ -171,7 +171,7 @@ impl<P: Protocol> Task<P> {
             }
             let joins = self.who.generation == JOINS;
             let (backoff, patience) = tries.get_or_insert_with(|| {
-                let what = format!("being a member of {}", self.name());
+                let what = format!("heartbeat to {}", self.name());
                 (Backoff::new(self.client.config()), Patience::new(what))
             });
             match patience.watch(self.beat(&wish)).await {
@@ -274,13 +274,13 @@ impl<P: Protocol> Task<P> {
             LEAVES
         };
         let request = self.protocol.request(&self.who, &self.post.last_wish());
-        let leaving = self.client.retry("leaving a group", || async {
+        let leaving = self.client.retry("cannot leave the group", || async {
             self.call(&request).await.map(drop)
         });
         if !matches!(timeout(LEAVE_TIMEOUT, leaving).await, Ok(Ok(_))) {
             tracing::debug!(
                 group = self.who.group_id,
-                "the coordinator did not confirm the leave"
+                "the coordinator did not acknowledge leaving the group"
             );
         }
     }
@@ -289,7 +289,7 @@ impl<P: Protocol> Task<P> {
         let lacks_api = matches!(error, ClientError::UnsupportedApi { .. });
         if lacks_api || error.code() == Some(ErrorCode::UnsupportedVersion) {
             let (kind, remedy) = (P::KIND, P::REMEDY);
-            return ClientError::refused(format!("this cluster has no {kind} groups ({error}); {remedy}"));
+            return ClientError::refused(format!("this cluster does not support the {kind} group protocol ({error}); {remedy}"));
         }
         error
     }

@@ -19,7 +19,7 @@ use crate::client::Client;
 use crate::consumer::GroupMetadata;
 use crate::error::ClientError;
 
-/// One partition of a subtopology.
+/// A task: one partition of a subtopology.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Task {
     /// The id of the subtopology.
@@ -28,10 +28,10 @@ pub struct Task {
     pub partition: i32,
 }
 
-/// Some tasks.
+/// A set of tasks.
 pub type Tasks = BTreeSet<Task>;
 
-/// Where an instance answers queries: its `application.server`.
+/// An instance's endpoint for interactive queries: its `application.server`.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Endpoint {
     /// The host.
@@ -40,38 +40,39 @@ pub struct Endpoint {
     pub port: u16,
 }
 
-/// The partitions that the tasks behind an endpoint read.
+/// The input partitions of the tasks at an endpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EndpointPartitions {
-    /// Those of active tasks.
+    /// The partitions of active tasks.
     pub active: BTreeSet<TopicPartition>,
-    /// Those of standby tasks.
+    /// The partitions of standby tasks.
     pub standby: BTreeSet<TopicPartition>,
 }
 
-/// Who a [`StreamsMember`] is.
+/// The configuration of a [`StreamsMember`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StreamsMemberConfig {
-    /// The group: the `application.id`.
+    /// The group id, which is the `application.id`.
     pub group_id: String,
-    /// The same for all members that share their state on disk: no task is given to two of them.
+    /// The process id, common to all members that share a state directory. A task is never assigned to two
+    /// members of one process.
     pub process_id: String,
-    /// Where its process answers queries.
+    /// The process's endpoint for interactive queries.
     pub endpoint: Option<Endpoint>,
-    /// The name of a static member. Not every broker that has streams groups takes one.
+    /// The id of a static member. Not every broker with streams groups supports static membership.
     pub group_instance_id: Option<String>,
-    /// Its rack.
+    /// The member's rack.
     pub rack: Option<String>,
-    /// Its `client.tag.*`, by which standby tasks are spread.
+    /// The `client.tag.*` values, used to distribute standby tasks.
     pub client_tags: BTreeMap<String, String>,
-    /// How long it may take to give tasks up, and how long its owner may not poll: `max.poll.interval.ms`.
+    /// The maximum time to revoke tasks, and the maximum time between polls: `max.poll.interval.ms`.
     pub rebalance_timeout: Duration,
-    /// What the application reads and writes.
+    /// The application's topology.
     pub topology: Topology,
 }
 
 impl StreamsMemberConfig {
-    /// With five minutes to give tasks up, and nothing that is optional.
+    /// Creates a configuration with a rebalance timeout of five minutes and no optional values.
     pub fn new(group_id: impl Into<String>, process_id: impl Into<String>, topology: Topology) -> Self {
         StreamsMemberConfig {
             group_id: group_id.into(),
@@ -86,22 +87,22 @@ impl StreamsMemberConfig {
     }
 }
 
-/// What keeps a streams group or its member from working as it should.
+/// A condition that prevents a streams group or member from running normally.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum StatusCode {
-    /// The group has a later topology.
+    /// The group has a newer topology epoch.
     StaleTopology,
-    /// Topics of the application are not there. Java gives up when that lasts.
+    /// Source topics do not exist. The Java client fails if this persists.
     MissingSourceTopics,
-    /// Topics have not the numbers of partitions that they must have. Java gives up.
+    /// Topics do not have the required partition counts. The Java client fails on this.
     IncorrectlyPartitionedTopics,
-    /// The broker is still making topics, or may not.
+    /// The broker is still creating internal topics, or is not authorized to create them.
     MissingInternalTopics,
-    /// A member has asked all to end.
+    /// A member requested that the application shut down.
     ShutdownApplication,
-    /// The broker waits before it assigns.
+    /// The broker is delaying the assignment.
     AssignmentDelayed,
-    /// Another one, by its number.
+    /// Any other status, by its code.
     Other(i8),
 }
 
@@ -119,30 +120,32 @@ impl StatusCode {
     }
 }
 
-/// What a [`StreamsMember`] tells its owner.
+/// An event from a [`StreamsMember`].
 #[derive(Clone, Debug)]
 pub enum StreamsEvent {
-    /// All that it is to run from now on: after each join, and when tasks or endpoints change. Commit and close the other
-    /// tasks, then say [`StreamsMember::owns`].
+    /// The member's complete new assignment, sent after each join and whenever tasks or endpoints change.
+    /// Commit and close all other tasks, then call [`StreamsMember::owns`].
     Assigned {
-        /// Who the member was at that moment. The epoch also rises without an event: [`StreamsMember::group_metadata`].
+        /// The group metadata at the time of the event. The epoch can also increase without an event; see
+        /// [`StreamsMember::group_metadata`].
         group: GroupMetadata,
-        /// The tasks to process.
+        /// The active tasks, which process records.
         active: Tasks,
-        /// The tasks to keep a copy of.
+        /// The standby tasks, which maintain a replica of the state.
         standby: Tasks,
-        /// The tasks to catch up on, which it is to get.
+        /// The warm-up tasks, which restore state before they become active.
         warmup: Tasks,
-        /// Who has what in the whole group.
+        /// The partitions at each endpoint in the group.
         partitions_by_endpoint: BTreeMap<Endpoint, EndpointPartitions>,
     },
-    /// Something is amiss, in the broker's words. Told once, and again when the words change.
+    /// The broker reported a status, with its detail message. Sent once, and again if the message changes.
     Status(StatusCode, String),
-    /// That is over.
+    /// The status no longer applies.
     StatusEnded(StatusCode),
-    /// The group went on without this member: close all tasks without a commit. It joins again by itself, owning nothing.
+    /// The member was removed from the group. Close all tasks without committing. The member rejoins
+    /// automatically, with no tasks.
     Lost,
-    /// It cannot be a member. This is the last event.
+    /// Membership failed permanently. This is the last event.
     Failed(ClientError),
 }
 
@@ -172,14 +175,15 @@ impl Wish for Report {
     }
 }
 
-/// A member of a streams group: Apache Kafka has those from 4.2 on. It costs a task.
+/// A member of a streams group, which requires Apache Kafka 4.2 or later. Each member runs one tokio task.
 #[derive(Debug)]
 pub struct StreamsMember {
     link: Link<Report, (Option<u64>, StreamsEvent)>,
 }
 
 impl StreamsMember {
-    /// Begins to join; must be called inside a tokio runtime. A broker without such groups is [`StreamsEvent::Failed`].
+    /// Starts joining the group. Must be called inside a tokio runtime. Reports [`StreamsEvent::Failed`] if
+    /// the broker does not support streams groups.
     pub fn start(client: Client, config: StreamsMemberConfig) -> StreamsMember {
         let who = GroupMetadata {
             member_id: heartbeats::new_member_id(),
@@ -196,13 +200,13 @@ impl StreamsMember {
         }
     }
 
-    /// The next event, if there is one. Counts as a poll.
+    /// Returns the next event, if one is ready. Counts as a poll.
     pub fn try_next(&mut self) -> Option<StreamsEvent> {
         let told = self.link.try_next()?;
         Some(self.take(told))
     }
 
-    /// Waits for the next event, which counts as polling. Dropping this loses nothing.
+    /// Waits for the next event. Counts as polling while it waits. Cancel safe.
     pub async fn next(&mut self) -> StreamsEvent {
         let told = self.link.next().await;
         self.take(told)
@@ -221,8 +225,9 @@ impl StreamsMember {
         }
     }
 
-    /// Says what it runs, at once: what is neither among these nor in the last assignment may go to another member.
-    /// Who has begun with a task says so before it takes the next event.
+    /// Immediately reports the tasks that this member runs. A task that is neither among them nor in the last
+    /// assignment can be assigned to another member. After starting a task, call this before reading the next
+    /// event.
     pub fn owns(&self, active: Tasks, standby: Tasks, warmup: Tasks) {
         let all = [
             (warmup, Role::Warmup),
@@ -235,31 +240,33 @@ impl StreamsMember {
         self.link.wish(|report| report.owned = owned.collect());
     }
 
-    /// Says how far the state of tasks is, and how far it could be: each the sum over a task's changelogs. The broker
-    /// gives tasks to who has their state. Sent as often as it asks, and with each heartbeat while a task warms up.
+    /// Reports the current and end offsets of each task's state, each summed over the task's changelogs. The
+    /// broker prefers to assign a task to a member that has its state. The offsets are sent at the interval
+    /// that the broker requests, and with every heartbeat while a task is warming up.
     pub fn task_offsets(&self, offsets: BTreeMap<Task, i64>, end_offsets: BTreeMap<Task, i64>) {
         self.link
             .wish_quietly(|report| report.offsets = (offsets, end_offsets));
     }
 
-    /// Asks all members to end: they get [`StatusCode::ShutdownApplication`].
+    /// Requests that all members shut down. They receive [`StatusCode::ShutdownApplication`].
     pub fn shut_down_application(&self) {
         self.link.wish(|report| report.shuts_down = true);
     }
 
-    /// The owner is alive. Without a poll for `rebalance_timeout` the member leaves, and is [`StreamsEvent::Lost`].
+    /// Records a poll. Without one for `rebalance_timeout`, the member leaves and reports
+    /// [`StreamsEvent::Lost`].
     pub fn note_poll(&self) {
         self.link.note_poll();
     }
 
-    /// Who it is, with the newest epoch. A commit that is refused with `STALE_MEMBER_EPOCH` (in a transaction:
-    /// `ILLEGAL_GENERATION`) has crossed a heartbeat.
+    /// Returns the group metadata with the latest epoch. A commit that fails with `STALE_MEMBER_EPOCH`
+    /// (`ILLEGAL_GENERATION` in a transaction) raced with a heartbeat.
     pub fn group_metadata(&self) -> GroupMetadata {
         self.link.group_metadata()
     }
 
-    /// Leaves the group, waiting at most five seconds for the coordinator; a static member keeps its tasks for its
-    /// return. Dropping the member does the same without waiting.
+    /// Leaves the group, waiting up to five seconds for the coordinator. A static member keeps its tasks
+    /// until it returns. Dropping the member does the same without waiting.
     pub async fn leave(self) {
         self.link.leave().await;
     }
@@ -330,7 +337,7 @@ impl Protocol for Streams {
     type Wish = Report;
     type Event = (Option<u64>, StreamsEvent);
     const KIND: &'static str = "streams";
-    const REMEDY: &'static str = "set group.protocol=classic, or turn on the feature streams.version";
+    const REMEDY: &'static str = "set group.protocol=classic, or enable the feature streams.version";
 
     fn request(&mut self, who: &GroupMetadata, report: &Report) -> StreamsGroupHeartbeatRequest {
         let mut request = StreamsGroupHeartbeatRequest {

@@ -5,42 +5,44 @@ use std::collections::{BTreeMap, BTreeSet};
 use wire::Str;
 use wire::messages::streams_group_heartbeat as said;
 
-/// What a streams application reads and writes. All members of a group must bring the same; order does not matter.
+/// The topics that a streams application reads and writes. All members of a group must have the same
+/// topology; order does not matter.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Topology {
-    /// Its version, from 0.
+    /// The topology epoch, starting at 0.
     pub epoch: i32,
-    /// Its parts.
+    /// The subtopologies.
     pub subtopologies: Vec<Subtopology>,
 }
 
-/// A part of a topology that has one task for each partition of what it reads.
+/// A part of a topology, with one task for each input partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Subtopology {
-    /// Its name; in Java its number.
+    /// The subtopology id; a number in Java.
     pub id: String,
-    /// The application's topics that it reads.
+    /// The source topics, excluding repartition topics.
     pub source_topics: Vec<String>,
-    /// The repartition topics that it reads, which the broker makes.
+    /// The repartition topics that it reads. The broker creates them.
     pub repartition_source_topics: Vec<InternalTopic>,
     /// The repartition topics that it writes.
     pub repartition_sink_topics: Vec<String>,
-    /// The changelogs of its stores, which the broker makes.
+    /// The changelog topics of its state stores. The broker creates them.
     pub changelog_topics: Vec<InternalTopic>,
-    /// Sets of topics that must have equally many partitions. Only those that it reads count.
+    /// Sets of topics that must have the same partition count. Only topics that this subtopology reads are
+    /// considered.
     pub copartition_groups: Vec<Vec<String>>,
 }
 
-/// A topic that the broker makes for the application.
+/// An internal topic that the broker creates for the application.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InternalTopic {
-    /// Its name.
+    /// The topic name.
     pub name: String,
-    /// How many partitions; derived from what is read when absent, as it must be for a changelog.
+    /// The number of partitions; `None` derives it from the input topics, and is required for a changelog.
     pub partitions: Option<i32>,
-    /// How many copies of each; the broker's default when absent.
+    /// The replication factor; `None` uses the broker's default.
     pub replication_factor: Option<i16>,
-    /// Settings that differ from the broker's.
+    /// The topic's configuration overrides.
     pub configs: BTreeMap<String, String>,
 }
 

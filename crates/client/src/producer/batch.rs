@@ -118,7 +118,7 @@ impl Batch {
         if let Content::Open(encoder) = &mut self.content {
             encoder.append(timestamp, record).map_err(|error| {
                 let topic = record.topic;
-                ClientError::refused(format!("a record for `{topic}` cannot be sent: {error}"))
+                ClientError::refused(format!("cannot encode a record for topic `{topic}`: {error}"))
             })?;
             self.bytes = encoder.size().max(self.bytes + size);
         }

@@ -101,7 +101,7 @@ impl Coordinator {
 
     /// The epoch behind `present`, or behind whichever is the latest.
     pub(super) async fn next_epoch(&self, present: Option<Identity>) -> Result<Identity, ClientError> {
-        const WHAT: &str = "getting an epoch for transactions";
+        const WHAT: &str = "initializing the transactional producer id and epoch";
         let request = InitProducerIdRequest {
             transactional_id: Some(self.id.as_str().into()),
             transaction_timeout_ms: i32::try_from(self.timeout.as_millis()).unwrap_or(i32::MAX),
@@ -339,7 +339,7 @@ impl Coordinator {
                 Err(error) if error.is_retriable() => error,
                 Err(error) => return Err(error),
             };
-            tracing::debug!(what, %error, "trying again");
+            tracing::debug!(what, %error, "retrying");
             patience.failed(&error);
             tries = tries.saturating_add(1);
             let pause = match error.code() {

@@ -7,46 +7,46 @@ use ::metrics::{Counter, Histogram, counter, histogram};
 use crate::producer::accumulator::Finished;
 use crate::producer::batch::Batch;
 
-/// What a producer did so far.
+/// A producer's cumulative statistics.
 ///
-/// The recorder of the `metrics` crate that is installed when the producer is made is told too, once for each batch or
-/// request, with the label `client_id`:
+/// If a recorder for the `metrics` crate is installed when the producer is created, each batch or request
+/// also updates these metrics, with the label `client_id`:
 ///
-/// | Name | Kind | What |
+/// | Name | Type | Description |
 /// |---|---|---|
 /// | `kafka_producer_records_sent_total` | counter | records that were delivered |
 /// | `kafka_producer_records_failed_total` | counter | records that failed |
-/// | `kafka_producer_records_retried_total` | counter | records whose batch met an error that may pass |
+/// | `kafka_producer_records_retried_total` | counter | records retried after a retriable error |
 /// | `kafka_producer_bytes_sent_total` | counter | bytes of delivered records, before compression |
-/// | `kafka_producer_batch_size_bytes` | histogram | the same of each batch |
-/// | `kafka_producer_delivery_seconds` | histogram | from a batch's first record to its delivery |
+/// | `kafka_producer_batch_size_bytes` | histogram | bytes per batch, before compression |
+/// | `kafka_producer_delivery_seconds` | histogram | time from a batch's first record to its delivery |
 /// | `kafka_producer_requests_total` | counter | produce requests |
-/// | `kafka_producer_request_seconds` | histogram | from a request to its answer or failure |
+/// | `kafka_producer_request_seconds` | histogram | time from a request to its response or failure |
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ProducerMetrics {
-    /// Records that were delivered.
+    /// The number of records delivered.
     pub records_sent: u64,
-    /// Records that failed.
+    /// The number of records that failed.
     pub records_failed: u64,
-    /// Records that were sent again.
+    /// The number of records retried.
     pub records_retried: u64,
-    /// Batches that were delivered.
+    /// The number of batches delivered.
     pub batches_sent: u64,
-    /// Their bytes before compression.
+    /// The total size of delivered batches in bytes, before compression.
     pub batch_bytes: u64,
-    /// The bytes of the largest of them.
+    /// The size of the largest delivered batch in bytes, before compression.
     pub batch_bytes_max: u64,
-    /// Batches that were too large for the broker and were halved.
+    /// The number of batches that were split in half because the broker rejected them as too large.
     pub batches_split: u64,
-    /// Produce requests that were sent.
+    /// The number of produce requests sent.
     pub requests: u64,
-    /// How long those that were answered or given up took together.
+    /// The total latency of requests that completed or failed.
     pub request_time: Duration,
-    /// How long the longest of them took.
+    /// The maximum request latency.
     pub request_time_max: Duration,
-    /// The memory for records that are not delivered yet.
+    /// The total buffer memory for undelivered records, in bytes.
     pub buffer_total_bytes: u64,
-    /// How much of it is free.
+    /// The unused buffer memory in bytes.
     pub buffer_available_bytes: u64,
 }
 

@@ -42,7 +42,7 @@ use sender::Sender;
 /// The most requests in flight that a broker's memory of sequence numbers covers.
 const IDEMPOTENT_IN_FLIGHT_MAX: usize = 5;
 
-/// Sends records. All methods take `&self`: share it in an `Arc`.
+/// A client that produces records. All methods for sending take `&self`, so tasks can share it in an `Arc`.
 #[derive(Debug)]
 pub struct Producer {
     client: Client,
@@ -96,8 +96,8 @@ struct Obtained {
 }
 
 impl Producer {
-    /// A producer; must be made inside a tokio runtime. Records are written once only with `acks=all`: with fewer,
-    /// idempotence is off, as in Java.
+    /// Creates a producer. Must be called inside a tokio runtime. Idempotence requires `acks=all`, and is
+    /// disabled with any other value, as in Java.
     pub fn new(client: Client, mut config: ProducerConfig) -> Producer {
         config.enable_idempotence &= config.acks == Acks::All;
         config.max_in_flight = config.max_in_flight.max(1);
@@ -125,17 +125,19 @@ impl Producer {
         }
     }
 
-    /// This producer with an application's own choice of partitions, for records that name none.
+    /// Sets a custom partitioner for records that specify no partition.
     #[must_use]
     pub fn with_partitioner(mut self, partitioner: impl Partitioner) -> Producer {
         self.partitioner = Some(Box::new(partitioner));
         self
     }
 
-    /// Takes a record. Ready when it has its place in a batch; the answer is ready when it is delivered. Records for one
-    /// partition are delivered in the order of their calls. When this is dropped before it is ready, the record is not taken;
-    /// when the answer is dropped, the record is delivered all the same. A partition that the topic is not known to have is
-    /// looked for anew, and refused after three seconds.
+    /// Appends a record to a batch, and returns a [`Sent`] that completes when the record is delivered.
+    /// Records for one partition are delivered in call order.
+    ///
+    /// If this future is dropped before it completes, the record is not sent. Dropping the [`Sent`] does not
+    /// cancel delivery. If the record specifies an unknown partition, the producer refreshes its metadata,
+    /// and fails after three seconds.
     pub async fn send(&self, record: ProducerRecord) -> Result<Sent, ClientError> {
         let headers: Vec<HeaderRef<'_>> = record.headers.iter().map(RecordHeader::borrowed).collect();
         let view = RecordView {
@@ -149,7 +151,7 @@ impl Producer {
         self.send_view(&view).await
     }
 
-    /// [`Producer::send`] for a record of which its owner keeps the parts: allocates nothing but batches.
+    /// Like [`Producer::send`], for a borrowed record. Allocates only batches.
     pub async fn send_view(&self, record: &RecordView<'_>) -> Result<Sent, ClientError> {
         let size = record.size();
         let limit = self.config.max_request_size.min(self.config.buffer_memory);
@@ -187,7 +189,7 @@ impl Producer {
     ) -> Result<T, ClientError> {
         timeout(self.config.max_block, step).await.unwrap_or_else(|_| {
             Err(ClientError::TimedOut {
-                what: format!("taking a record for `{topic}`").into(),
+                what: format!("waiting for metadata or buffer memory for topic `{topic}`").into(),
                 after: self.config.max_block,
             })
         })
@@ -272,7 +274,7 @@ impl Producer {
                     }
                     let names = [record.topic];
                     let look = || self.client.refresh_topics(&names, WhenMissing::Fail);
-                    self.client.retry("looking for a partition", look).await?;
+                    self.client.retry("refreshing partition metadata", look).await?;
                     let deadline = Instant::now() + NEW_PARTITION_WAIT;
                     search.get_or_insert_with(|| (Backoff::new(self.client.config()), deadline));
                 }
@@ -316,7 +318,7 @@ impl Producer {
         (self.client.resources(), self.config.max_block)
     }
 
-    /// What it did so far.
+    /// Returns the producer's cumulative statistics.
     pub fn metrics(&self) -> ProducerMetrics {
         let total = self.config.buffer_memory;
         ProducerMetrics {
@@ -326,7 +328,8 @@ impl Producer {
         }
     }
 
-    /// Waits until every record taken so far is delivered or has failed. When this is dropped, they are delivered later.
+    /// Waits until every record sent so far is delivered or has failed. If the future is dropped, delivery
+    /// continues.
     pub async fn flush(&self) {
         let mark = self.shared.accumulator.lock().next_batch();
         if *self.shared.progress.borrow() >= mark {
@@ -338,8 +341,9 @@ impl Producer {
         let _ = progress.wait_for(|oldest| *oldest >= mark).await;
     }
 
-    /// [`Producer::flush`] for who does not wait for each record: fails with the error of the first record that failed
-    /// since this last returned. The records of a transaction that was aborted are forgotten with it.
+    /// Like [`Producer::flush`], but returns the error of the first record that failed since this method last
+    /// returned. Use it if you do not await each record. Failures in an aborted transaction are discarded
+    /// with it.
     pub async fn try_flush(&self) -> Result<(), ClientError> {
         self.flush().await;
         self.shared
@@ -350,21 +354,23 @@ impl Producer {
             .map_or(Ok(()), Err)
     }
 
-    /// The offset behind the last record that this producer delivered to a partition, whatever became of its
-    /// transaction; `None` before the first, and with `acks=0`. Records whose [`Delivery`] has no offset do not count.
+    /// Returns the offset after the last record that this producer delivered to a partition, whatever the
+    /// outcome of its transaction; `None` before the first delivery, and with `acks=0`. Ignores records whose
+    /// [`Delivery`] has no offset.
     pub fn written_up_to(&self, partition: &TopicPartition) -> Option<i64> {
         self.shared.accumulator.lock().written_up_to(partition)
     }
 
-    /// Delivers what was taken, then ends. When this is dropped, what is not sent by then fails. An open
-    /// transaction stays open until it times out, or the next producer of its id aborts it.
+    /// Delivers all buffered records, then closes the producer. If the future is dropped, unsent records
+    /// fail. An open transaction stays open until it times out or the next producer with the same id aborts
+    /// it.
     pub async fn close(self) {
         self.flush().await;
     }
 }
 
 impl Drop for Producer {
-    /// What is not sent by now fails; [`Producer::close`] waits for it instead.
+    /// Fails all unsent records. Call [`Producer::close`] to deliver them first.
     fn drop(&mut self) {
         self.shared.is_abandoned.store(true, Ordering::Release);
         self.shared.wake.notify_one();

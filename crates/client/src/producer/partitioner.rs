@@ -7,10 +7,10 @@ use std::hash::{BuildHasher, RandomState};
 use crate::metadata::Topic;
 use crate::producer::record::RecordView;
 
-/// An application's own choice of partitions, for [`Producer::with_partitioner`](crate::Producer::with_partitioner).
+/// A custom partitioner, for [`Producer::with_partitioner`](crate::Producer::with_partitioner).
 pub trait Partitioner: Send + Sync + 'static {
-    /// The partition of a record that names none; `None` leaves it to the producer. Called once for each record, by the
-    /// task that sends it, with no lock held.
+    /// Returns the partition for a record that specifies none, or `None` to use the default partitioner.
+    /// Called once per record, on the sending task, with no lock held.
     fn partition(&self, record: &RecordView<'_>, topic: &Topic) -> Option<i32>;
 }
 
@@ -33,7 +33,7 @@ pub(super) fn crc32(key: &[u8]) -> u32 {
     crc.sum()
 }
 
-/// Kafka's murmur2 of a key.
+/// Returns Kafka's murmur2 hash of a key.
 pub fn murmur2(key: &[u8]) -> u32 {
     const SEED: u32 = 0x9747_b28c;
     const M: u32 = 0x5bd1_e995;
@@ -55,7 +55,8 @@ pub fn murmur2(key: &[u8]) -> u32 {
     hash ^ (hash >> 15)
 }
 
-/// The partition of a key among `partitions`, which must be positive. Not the rule that places groups on partitions.
+/// Returns the partition for a key, given a positive partition count. This is not the hash that maps groups
+/// to coordinator partitions.
 pub fn partition_for_key(key: &[u8], partitions: i32) -> i32 {
     (murmur2(key) & 0x7fff_ffff) as i32 % partitions.max(1)
 }

@@ -11,20 +11,20 @@ use crate::producer::encoder::varint_size;
 pub struct ProducerRecord {
     /// The topic.
     pub topic: String,
-    /// The partition; chosen by key, or else for even load, when absent.
+    /// The partition. If `None`, the producer chooses by key, or balances the load if there is no key.
     pub partition: Option<i32>,
-    /// Milliseconds since 1970; the present when absent.
+    /// The timestamp in milliseconds since the Unix epoch; `None` uses the current time.
     pub timestamp: Option<i64>,
     /// The key.
     pub key: Option<Bytes>,
-    /// The value; `None` deletes the key in a compacted topic.
+    /// The value. `None` is a tombstone, which deletes the key in a compacted topic.
     pub value: Option<Bytes>,
     /// The headers, in order.
     pub headers: Vec<RecordHeader>,
 }
 
 impl ProducerRecord {
-    /// A record with a value alone.
+    /// Creates a record with only a value.
     pub fn new(topic: impl Into<String>, value: impl Into<Bytes>) -> ProducerRecord {
         ProducerRecord {
             topic: topic.into(),
@@ -34,18 +34,18 @@ impl ProducerRecord {
     }
 }
 
-/// A record to send, borrowed: nothing of it is needed any more once it has its place in a batch.
+/// A borrowed record to send. Its data is needed only until it is appended to a batch.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct RecordView<'a> {
     /// The topic.
     pub topic: &'a str,
-    /// The partition; chosen by key, or else for even load, when absent.
+    /// The partition. If `None`, the producer chooses by key, or balances the load if there is no key.
     pub partition: Option<i32>,
-    /// Milliseconds since 1970; the present when absent.
+    /// The timestamp in milliseconds since the Unix epoch; `None` uses the current time.
     pub timestamp: Option<i64>,
     /// The key.
     pub key: Option<&'a [u8]>,
-    /// The value; `None` deletes the key in a compacted topic.
+    /// The value. `None` is a tombstone, which deletes the key in a compacted topic.
     pub value: Option<&'a [u8]>,
     /// The headers, in order.
     pub headers: &'a [HeaderRef<'a>],
@@ -69,16 +69,16 @@ impl RecordView<'_> {
     }
 }
 
-/// Where a record went.
+/// The metadata of a delivered record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delivery {
     /// The partition.
     pub partition: TopicPartition,
-    /// The offset; `None` when the broker was not asked to answer, or knows only that it has the record.
+    /// The offset; `None` with `acks=0`, or if the broker confirmed the record without its offset.
     pub offset: Option<i64>,
-    /// The record's timestamp: the producer's, or the broker's where the topic says so.
+    /// The record's timestamp: the producer's, or the broker's if the topic uses `LogAppendTime`.
     pub timestamp: i64,
-    /// When the broker's answer came.
+    /// When the broker's response arrived.
     pub acknowledged: std::time::Instant,
 }
 

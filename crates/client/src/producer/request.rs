@@ -69,7 +69,7 @@ pub(crate) fn prepare(
             }
             Err(error) => {
                 let error =
-                    ClientError::refused(format!("the records for {partition} cannot be sent: {error}"));
+                    ClientError::refused(format!("cannot encode the records for {partition}: {error}"));
                 unsendable.push((partition, batch, error));
             }
         }
@@ -119,7 +119,7 @@ pub(crate) fn outcomes(prepared: Prepared, response: ProduceResponse) -> Vec<Ans
             Some(answer) => read_answer(&partition, answer),
             None => Outcome::Retry(ClientError::Malformed {
                 api: "Produce",
-                reason: format!("no answer for {partition}").into(),
+                reason: format!("the response does not include {partition}").into(),
             }),
         };
         let hint = hint.filter(|it| it.leader_id >= 0 && it.leader_epoch >= 0);

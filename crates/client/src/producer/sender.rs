@@ -203,7 +203,7 @@ impl Sender {
         }
         for (partition, since) in std::mem::take(&mut ready.leaderless) {
             self.failing
-                .failed("writing to", &partition, since, &without_leader());
+                .failed("producing to", &partition, since, &without_leader());
             self.stale.insert(partition.topic);
         }
         self.refresh();
@@ -294,9 +294,9 @@ impl Sender {
             }
         };
         self.failing
-            .failed("writing to", partition, batch.created(), error);
+            .failed("producing to", partition, batch.created(), error);
         self.hooks.retried.increment(batch.len() as u64);
-        tracing::debug!(%partition, %error, records = batch.len(), "producing again");
+        tracing::debug!(%partition, %error, records = batch.len(), "retrying produce");
         // The second is what those get that were sent behind one that was refused.
         if let Some(ErrorCode::ConcurrentTransactions | ErrorCode::OutOfOrderSequenceNumber) = error.code() {
             return pause_for_markers(batch.tries());
@@ -356,7 +356,7 @@ async fn add_partitions(shared: Arc<Shared>) {
 }
 
 async fn init_producer_id(client: &Client) -> Result<Identity, ClientError> {
-    const WHAT: &str = "getting a producer id";
+    const WHAT: &str = "initializing the producer id";
     let request = InitProducerIdRequest {
         transactional_id: None,
         transaction_timeout_ms: i32::MAX,
@@ -397,7 +397,7 @@ async fn run_lane(
     };
     let receiving = async move {
         while let Some((prepared, began, answer)) = awaited.recv().await {
-            let mut patience = Patience::since("writing records", began);
+            let mut patience = Patience::since("producing records", began);
             let answer = match answer {
                 Ok(answer) => patience.watch(answer).await,
                 Err(error) => Err(error),

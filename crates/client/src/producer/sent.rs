@@ -127,7 +127,7 @@ impl Answering {
 
 fn call(callback: impl FnOnce(Result<Delivery, ClientError>), answer: Result<Delivery, ClientError>) {
     if catch_unwind(AssertUnwindSafe(|| callback(answer))).is_err() {
-        tracing::error!("the callback of a record panicked; the producer goes on");
+        tracing::error!("a delivery callback panicked; the producer continues");
     }
 }
 
@@ -137,7 +137,7 @@ impl Drop for Answering {
     }
 }
 
-/// A delivery to come: a future of where the record went. Dropping it takes nothing back.
+/// A future of a record's [`Delivery`]. Dropping it does not cancel delivery.
 #[derive(Debug)]
 pub struct Sent {
     answers: Arc<Answers>,
@@ -148,17 +148,19 @@ pub struct Sent {
 }
 
 impl Sent {
-    /// The answer, when it is there already.
+    /// Returns the result, if it is already available.
     pub fn answer(&self) -> Option<Result<Delivery, ClientError>> {
         self.answers
             .find(&self.answers.state.lock(), self.index, self.timestamp)
     }
 
-    /// Has `callback` called with the answer, once, instead of waiting for it. Costs an allocation.
+    /// Registers `callback` to be called once with the result, as an alternative to awaiting it. Costs one
+    /// allocation.
     ///
-    /// The callbacks of a partition run in the order of its records, on the producer's task and before a
-    /// [`flush`](crate::Producer::flush) returns; at once, here, when the answer is there already. No lock is held, and a
-    /// panic is logged and ends nothing; but nothing is sent while a callback runs, so it must not block.
+    /// A partition's callbacks run in record order, on the producer's task, and before
+    /// [`flush`](crate::Producer::flush) returns. If the result is already available, the callback runs
+    /// immediately in this call. No lock is held, and a panic is logged without stopping the producer. The
+    /// producer sends nothing while a callback runs, so it must not block.
     pub fn on_delivery(self, callback: impl FnOnce(Result<Delivery, ClientError>) + Send + 'static) {
         let mut state = self.answers.state.lock();
         let mut parts = state.parts.iter().rev().skip(usize::from(state.is_calling));

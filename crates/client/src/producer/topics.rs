@@ -193,7 +193,7 @@ impl KnownTopic {
         match record.partition.or_else(|| self.by_key(record)) {
             Some(partition) if (0..count).contains(&partition) => Ok(partition),
             Some(partition) => Err(ClientError::refused(format!(
-                "topic `{}` has no partition {partition}; it has 0 to {}",
+                "topic `{}` has no partition {partition}; valid partitions are 0 to {}",
                 record.topic,
                 count - 1
             ))),

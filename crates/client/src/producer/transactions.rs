@@ -11,13 +11,13 @@ use crate::producer::coordinator::{Coordinator, End};
 use crate::producer::{Hurry, Producer};
 
 impl Producer {
-    /// Takes over the `transactional.id`, once, before the first transaction: a producer that had it is fenced, and the
-    /// transaction it left is brought to an end. Also settles the protocol: that of KIP-890 where the cluster's
-    /// `transaction.version` is 2 or more.
+    /// Initializes transactions. Call it once, before the first transaction. Fences any previous producer
+    /// with the same `transactional.id`, and completes or aborts the transaction that it left open. Uses the
+    /// protocol of KIP-890 if the cluster's `transaction.version` is 2 or higher.
     ///
-    /// This and the other calls for transactions try again for `max.block.ms`. One that timed out
-    /// ([`ClientError::is_retriable`]) or was dropped can be called again. Of other errors
-    /// [`ClientError::requires_abort`] and [`ClientError::is_fatal`] say what to do.
+    /// All transactional calls retry for up to `max.block.ms`. A call that timed out
+    /// ([`ClientError::is_retriable`]) or was dropped can be repeated. For other errors, check
+    /// [`ClientError::requires_abort`] and [`ClientError::is_fatal`].
     ///
     /// ```no_run
     /// # use gracchus_client::*;
@@ -40,14 +40,14 @@ impl Producer {
         let coordinator = self.coordinator()?;
         if !self.config.enable_idempotence {
             return Err(ClientError::refused(
-                "transactions need acks=all and enable.idempotence=true",
+                "transactions require acks=all and enable.idempotence=true",
             ));
         }
         self.in_turn("initializing transactions", async {
             self.transaction(|it| match it.phase {
                 Phase::Uninitialized if !it.is_fatal() => Ok(()),
                 _ if it.is_fatal() => Err(it.refusal()),
-                _ => Err(ClientError::refused("transactions are initialized already")),
+                _ => Err(ClientError::refused("transactions are already initialized")),
             })?;
             let standing = coordinator.initialize().await;
             let standing = standing.map_err(|error| self.fail(&error.fatal()))?;
@@ -57,8 +57,9 @@ impl Producer {
         .await
     }
 
-    /// Opens a transaction, to which all records belong until it is committed or aborted. Asks no broker. A record that
-    /// [`Producer::send`] itself refuses is not part of it, and does not make it fail.
+    /// Begins a transaction, which includes all records sent until it is committed or aborted. Sends no
+    /// request. A record that [`Producer::send`] itself rejects is not part of the transaction, and does not
+    /// fail it.
     pub fn begin_transaction(&self) -> Result<(), ClientError> {
         self.transaction(|it| {
             it.require(&[Phase::Ready])?;
@@ -67,11 +68,13 @@ impl Producer {
         })
     }
 
-    /// Makes a group's offsets, of each partition the next to read, count if and when the transaction is committed. A
-    /// member that its group no longer knows is refused ([`ClientError::is_fenced`]), and the transaction must be aborted.
+    /// Adds a group's offsets, each the offset of the next record to consume, to the transaction. They are
+    /// committed only if the transaction is. If the member is no longer in its group, the call fails
+    /// ([`ClientError::is_fenced`]) and the transaction must be aborted.
     ///
-    /// One round trip, and one more in the old protocol; records do not linger meanwhile, since a commit usually follows.
-    /// Once the call has begun the offsets belong to the transaction: when it is dropped, the commit sends them.
+    /// Takes one round trip, or two in the old transaction protocol. Records do not linger meanwhile, because
+    /// a commit usually follows. Once the call has started, the offsets belong to the transaction: if the
+    /// future is dropped, the commit sends them.
     pub async fn send_offsets_to_transaction(
         &self,
         offsets: &Offsets,
@@ -80,9 +83,10 @@ impl Producer {
         self.send_offsets_with_ids(offsets, &TopicIds::new(), group).await
     }
 
-    /// The same for offsets that were read from the topics of these ids ([`Consumer::topic_ids`](crate::Consumer::topic_ids)).
-    /// If one was re-created since, this fails with `UNKNOWN_TOPIC_ID`, and the transaction must be aborted. Where the
-    /// broker takes these offsets only by name, the ids are compared with the client's metadata.
+    /// Like [`Producer::send_offsets_to_transaction`], for offsets read from the topics with the given ids
+    /// ([`Consumer::topic_ids`](crate::Consumer::topic_ids)). If a topic has since been re-created, this
+    /// fails with `UNKNOWN_TOPIC_ID` and the transaction must be aborted. If the broker accepts these offsets
+    /// only by topic name, the ids are checked against the client's metadata.
     pub async fn send_offsets_with_ids(
         &self,
         offsets: &Offsets,
@@ -109,11 +113,11 @@ impl Producer {
         .await
     }
 
-    /// Delivers the records of the transaction and commits it: one round trip beyond the flush, none when it is empty.
-    /// Fails if any of its records failed, whether or not somebody waited for that one.
+    /// Flushes the transaction's records and commits it. Takes one round trip after the flush, or none if the
+    /// transaction is empty. Fails if any of its records failed, awaited or not.
     ///
-    /// After a timeout, or when this was dropped, the transaction may be committed or not: call this again. It can be
-    /// aborted instead only as long as it was still waiting for its records.
+    /// After a timeout, or if the future was dropped, the outcome is unknown: call this again. Aborting
+    /// instead is possible only if the call was still flushing.
     pub async fn commit_transaction(&self) -> Result<(), ClientError> {
         let coordinator = self.coordinator()?;
         self.in_turn("committing the transaction", async {
@@ -160,11 +164,12 @@ impl Producer {
         .await
     }
 
-    /// Gives the transaction up: its records that are not sent yet fail, those in flight are waited for, and readers of
-    /// committed records see none of them. The next one can begin then, whatever made this one fail. Does nothing when
-    /// none is open.
+    /// Aborts the transaction. Unsent records fail, in-flight records are awaited, and `read_committed`
+    /// consumers see none of them. A new transaction can then begin, whatever caused this one to fail. Does
+    /// nothing if no transaction is open.
     ///
-    /// No consumer is rewound: seek back to the input of the aborted transaction, or the next one skips it (KAFKA-17582).
+    /// This does not rewind consumers. Seek back to the input of the aborted transaction, or the next one
+    /// skips it (KAFKA-17582).
     pub async fn abort_transaction(&self) -> Result<(), ClientError> {
         self.in_turn("aborting the transaction", async {
             let standing = self.transaction(|it| match (it.phase, it.standing) {
@@ -294,5 +299,5 @@ impl Producer {
 }
 
 fn without_id() -> ClientError {
-    ClientError::refused("this producer has no transactions; set transactional.id")
+    ClientError::refused("this producer is not transactional; set transactional.id")
 }

@@ -47,7 +47,7 @@ pub(super) fn take(
     outcome.records.append(&mut records);
     if let Err(reason) = read {
         outcome.fail(ClientError::refused(format!(
-            "records of {} cannot be read, and are released: {reason}",
+            "releasing unreadable records of {}: {reason}",
             of.1
         )));
     }

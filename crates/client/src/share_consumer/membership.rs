@@ -153,7 +153,7 @@ impl Protocol for Heartbeats {
     type Wish = Wanted;
     type Event = Assignment;
     const KIND: &'static str = "share";
-    const REMEDY: &'static str = "they take Apache Kafka 4.1 or later, and the feature share.version";
+    const REMEDY: &'static str = "share groups require Apache Kafka 4.1 or later and the feature share.version";
 
     fn request(&mut self, who: &GroupMetadata, wanted: &Wanted) -> ShareGroupHeartbeatRequest {
         // Who names its topics is told its partitions, also where an answer with them was lost.
@@ -197,7 +197,7 @@ impl Protocol for Heartbeats {
             false => WhenMissing::Fail,
         };
         if let Err(error) = self.reader.client.refresh_topics(&wanted.topics, missing).await {
-            tracing::debug!(%error, "the leaders of partitions are not known");
+            tracing::debug!(%error, "cannot refresh partition leaders");
             return false;
         }
         self.looked = Some(wanted.clone());

@@ -29,12 +29,12 @@ use session::{Errand, Outcome, Session, Verdicts};
 /// A partition as share groups name it: the id of its topic, and its index.
 type Key = (Uuid, i32);
 
-/// A record that this member holds.
+/// A record that this share consumer has acquired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareRecord {
-    /// It.
+    /// The record.
     pub record: ConsumerRecord,
-    /// How often it was delivered to the group, this time included.
+    /// The number of times that the record was delivered to the group, including this delivery.
     pub delivery_count: i16,
     topic_id: Uuid,
 }
@@ -48,16 +48,16 @@ impl ShareRecord {
     }
 }
 
-/// What is to become of a record.
+/// The type of an acknowledgement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Acknowledge {
-    /// It is dealt with.
+    /// The record was processed successfully.
     Accept = 1,
-    /// It is to be delivered again, to whichever member.
+    /// Release the record for redelivery to any member.
     Release = 2,
-    /// It cannot be dealt with: it goes to the group's dead-letter topic, if that has one.
+    /// The record cannot be processed. It goes to the group's dead-letter topic, if there is one.
     Reject = 3,
-    /// Its lock is to run anew (KIP-1222). It stays with the caller, who acknowledges it later.
+    /// Renew the acquisition lock (KIP-1222). The caller keeps the record and acknowledges it later.
     Renew = 4,
 }
 
@@ -70,7 +70,7 @@ struct Reader {
     member_id: String,
 }
 
-/// Reads records as a member of a share group.
+/// A client that consumes records as a member of a share group.
 #[derive(Debug)]
 pub struct ShareConsumer {
     reader: Arc<Reader>,
@@ -102,12 +102,12 @@ pub struct ShareConsumer {
 }
 
 impl ShareConsumer {
-    /// A consumer that reads nothing yet; must be made inside a tokio runtime.
+    /// Creates a share consumer with no subscription. Must be called inside a tokio runtime.
     pub fn new(client: Client, config: ShareConsumerConfig) -> Result<ShareConsumer, ClientError> {
         let group = config.group_id.clone();
         let reader = Arc::new(Reader {
             group: group
-                .ok_or_else(|| ClientError::refused("a share consumer takes a group; set group.id"))?,
+                .ok_or_else(|| ClientError::refused("a share consumer requires a group; set group.id"))?,
             member_id: new_member_id(),
             client,
             config,
@@ -131,8 +131,8 @@ impl ShareConsumer {
         })
     }
 
-    /// Reads these topics, together with the other members. Where a new group begins is the group's setting
-    /// `share.auto.offset.reset`.
+    /// Subscribes to topics. The group configuration `share.auto.offset.reset` determines where a new group
+    /// starts.
     pub fn subscribe(&mut self, topics: &[String]) {
         match &self.membership {
             Some(membership) => membership.subscribe(topics),
@@ -140,8 +140,8 @@ impl ShareConsumer {
         }
     }
 
-    /// How long a record is this member's before it is delivered again, unless [`Acknowledge::Renew`] comes in time.
-    /// `None` before a broker has said.
+    /// Returns how long a record stays acquired before it is redelivered, unless renewed with
+    /// [`Acknowledge::Renew`]; `None` until a broker has reported it.
     pub fn acquisition_lock_timeout(&self) -> Option<Duration> {
         self.lock_duration
     }
@@ -150,15 +150,17 @@ impl ShareConsumer {
         self.membership.as_mut().ok_or_else(not_subscribed)
     }
 
-    /// The next records, or none after `patience`. Those of the poll before are accepted by this, or have to be
-    /// acknowledged before, as `share.acknowledgement.mode` says.
+    /// Waits for records, and returns none after the timeout `patience`. Depending on
+    /// `share.acknowledgement.mode`, this accepts the records of the previous poll, or requires that they are
+    /// already acknowledged.
     pub async fn poll(&mut self, patience: Duration) -> Result<Vec<ShareRecord>, ClientError> {
         let deadline = Instant::now().checked_add(patience);
         self.membership()?.note_poll();
         self.accept_by_the_way();
         if !self.unjudged.is_empty() {
             return Err(ClientError::refused(format!(
-                "{} records of the last poll are not acknowledged, as share.acknowledgement.mode=explicit asks",
+                "{} records from the last poll are not acknowledged; share.acknowledgement.mode=explicit \
+                 requires acknowledging every record before the next poll",
                 self.unjudged.len()
             )));
         }
@@ -179,7 +181,7 @@ impl ShareConsumer {
         }
     }
 
-    /// Says what is to become of a record. The next poll, commit or close sends it.
+    /// Acknowledges a record. The next poll, commit or close sends the acknowledgement.
     pub fn acknowledge(&mut self, record: &ShareRecord, verdict: Acknowledge) -> Result<(), ClientError> {
         let place = record.place();
         if !self.held.contains_key(&place) {
@@ -187,21 +189,22 @@ impl ShareConsumer {
                 partition, offset, ..
             } = &record.record;
             return Err(ClientError::refused(format!(
-                "offset {offset} of {partition} is not held: it was acknowledged before"
+                "offset {offset} of {partition} is not acquired by this consumer: already acknowledged"
             )));
         }
         self.judge(place, verdict);
         Ok(())
     }
 
-    /// Sends what was acknowledged, and waits until the brokers have made it durable. An error says that some
-    /// acknowledgement since the last commit did not count, as when its lock had run out: that record comes again.
+    /// Sends pending acknowledgements, and waits until the brokers have persisted them. An error means that
+    /// an acknowledgement since the last commit failed, for example because its lock expired. That record
+    /// will be redelivered.
     pub async fn commit(&mut self) -> Result<(), ClientError> {
         self.commit_by_partition().await?.into_values().collect()
     }
 
-    /// The same, with the outcome for each partition that had acknowledgements since the last commit, those that polls
-    /// took along included. Fails as a whole only when the runtime ends.
+    /// Like [`ShareConsumer::commit`], but returns a result for each partition with acknowledgements since
+    /// the last commit, including those sent by polls. Fails as a whole only if the runtime shuts down.
     pub async fn commit_by_partition(
         &mut self,
     ) -> Result<BTreeMap<TopicPartition, Result<(), ClientError>>, ClientError> {
@@ -220,20 +223,20 @@ impl ShareConsumer {
             .collect())
     }
 
-    /// Begins to send what was acknowledged, and does not wait; what is for a broker that is being asked goes with the
-    /// next poll. The next commit tells how it went.
+    /// Starts sending pending acknowledgements without waiting. Those for a broker with a request in flight
+    /// are sent with the next poll. The next commit reports the result.
     pub fn commit_in_background(&mut self) {
         self.accept_by_the_way();
         self.send_verdicts();
     }
 
-    /// Sends what was acknowledged, gives back all other records, and leaves the group. An error says that one of
-    /// these last acknowledgements did not count; of earlier ones the log has told.
+    /// Sends pending acknowledgements, releases all other records, and leaves the group. An error means that
+    /// one of these final acknowledgements failed; earlier failures are only logged.
     pub async fn close(mut self) -> Result<(), ClientError> {
         self.unsubscribe().await
     }
 
-    /// As [`ShareConsumer::close`], but it may subscribe again.
+    /// Like [`ShareConsumer::close`], but the consumer can subscribe again.
     pub async fn unsubscribe(&mut self) -> Result<(), ClientError> {
         self.acknowledged.clear();
         self.finish().await?;
@@ -371,7 +374,7 @@ impl ShareConsumer {
         self.lock_duration = outcome.lock_duration.or(self.lock_duration);
         for (key, counted) in outcome.acknowledged {
             if let Err(error) = &counted {
-                tracing::warn!("{error}; the records are delivered again");
+                tracing::warn!("{error}; the records will be redelivered");
             }
             let so_far = self.acknowledged.entry(key).or_insert(Ok(()));
             if so_far.is_ok() {
@@ -380,7 +383,7 @@ impl ShareConsumer {
         }
         match outcome.failure {
             Some(error) if session::may_pass(&error) => {
-                tracing::debug!(broker, %error, "fetching again");
+                tracing::debug!(broker, %error, "retrying fetch");
                 if let Some(membership) = &self.membership {
                     membership.look_again();
                 }
@@ -392,5 +395,5 @@ impl ShareConsumer {
 }
 
 fn not_subscribed() -> ClientError {
-    ClientError::refused("there is nothing to poll; subscribe to a topic first")
+    ClientError::refused("the consumer is not subscribed to any topic; subscribe before polling")
 }

@@ -161,7 +161,7 @@ impl Session {
         };
         if self.epoch == OPENS && !std::mem::take(&mut verdicts).is_empty() {
             let why = format!(
-                "records cannot be acknowledged: the session at broker {} has ended",
+                "cannot acknowledge records: the share session with broker {} has ended",
                 self.broker
             );
             outcome.count_none(&ClientError::refused(why));

@@ -17,7 +17,7 @@ const IS_IT_VALID: &str = "Is this a valid controller configuration file?";
 
 #[derive(Debug, Args)]
 pub(super) struct AddController {
-    /// Print what would be done, and do not do it
+    /// Print the change without applying it
     #[arg(long)]
     dry_run: bool,
 }
@@ -33,7 +33,7 @@ pub(super) struct RemoveController {
     /// Also unregister the controller once it is removed
     #[arg(long)]
     unregister: bool,
-    /// Print what would be done, and do not do it
+    /// Print the change without applying it
     #[arg(long)]
     dry_run: bool,
 }

@@ -24,7 +24,7 @@ use crate::failure::Exit;
 use crate::output;
 
 pub(super) const SCRIPT: Script = Script {
-    about: "This script moves partitions between brokers and between their log directories.",
+    about: "This script reassigns partitions between brokers and between their log directories.",
     flags: &[FLAGS],
     program: None,
     run,
@@ -40,54 +40,54 @@ const PRESERVE: &str = "preserve-throttles";
 const FLAGS: &[Flag] = &[
     flag(
         "additional",
-        "Execute although other partitions move; also changes the throttle of those.",
+        "Execute even if other reassignments are in progress; also changes their throttle.",
     ),
     option(
         CONTROLLER,
         "String: controller",
-        "Controllers to ask instead, for --list and --cancel.",
+        "Bootstrap controllers to use instead of brokers, for --list and --cancel.",
     ),
     option(
         "bootstrap-server",
         "String: server",
-        "Brokers to ask first, host:port,..",
+        "Bootstrap brokers, as a comma-separated list of host:port.",
     ),
     option(
         "broker-list",
         "String: brokerlist",
-        "With --generate: the brokers to move to, as 0,1,2.",
+        "With --generate: the target brokers, as 0,1,2.",
     ),
-    flag("cancel", "Cancel the moves of the file."),
+    flag("cancel", "Cancel the reassignments in the file."),
     COMMAND_CONFIG,
-    flag("disable-rack-aware", "With --generate: take no notice of racks."),
+    flag("disable-rack-aware", "With --generate: disable rack-aware assignment."),
     flag(
         SAME_FACTOR,
-        "Refuse moves that change the number of a partition's replicas.",
+        "Reject reassignments that change the replication factor.",
     ),
-    flag("execute", "Begin the moves of the file."),
-    flag("generate", "Propose a file of moves; nothing moves."),
-    flag("list", "List the partitions that move."),
-    flag(PRESERVE, "Leave the throttles of brokers and topics as they are."),
+    flag("execute", "Start the reassignments in the file."),
+    flag("generate", "Generate a proposed reassignment without executing it."),
+    flag("list", "List the reassignments in progress."),
+    flag(PRESERVE, "Do not change broker or topic throttles."),
     option(
         PLAN,
         "String: file",
-        "The moves: {\"version\": 1, \"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \"replicas\": [1,2], \
-         \"log_dirs\": [\"any\", \"/disk2\"]}]}; log_dirs may be left out.",
+        "Reassignment file: {\"version\": 1, \"partitions\": [{\"topic\": \"foo\", \"partition\": 1, \
+         \"replicas\": [1,2], \"log_dirs\": [\"any\", \"/disk2\"]}]}; log_dirs is optional.",
     ),
     option(
         DIRS_THROTTLE,
-        "Long: bytes a second",
-        "The most that a broker moves between its log directories.",
+        "Long: bytes per second",
+        "Throttle for moving replicas between the log directories of a broker.",
     ),
     option(
         "throttle",
-        "Long: bytes a second",
-        "The most that a broker sends and takes for these moves.",
+        "Long: bytes per second",
+        "Throttle for the replication traffic that each broker sends and receives for the reassignment.",
     ),
     option(
         "timeout",
         "Long: ms",
-        "How long moves between log directories may take to begin. (default: 10000)",
+        "Maximum time to wait for log directory moves to start. (default: 10000)",
     ),
     option(
         TOPICS,
@@ -96,7 +96,7 @@ const FLAGS: &[Flag] = &[
     ),
     flag(
         "verify",
-        "Say how far the moves of the file are; clears the throttles once nothing moves.",
+        "Show the status of the reassignments in the file; clears the throttles once none is in progress.",
     ),
     ZOOKEEPER,
 ];
@@ -201,7 +201,7 @@ async fn generate(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
         .map(|id| id.trim().parse::<i32>());
     let named: Vec<i32> = named
         .collect::<Result<_, _>>()
-        .context("--broker-list takes ids, as 0,1,2")?;
+        .context("--broker-list must be a list of broker ids, such as 0,1,2")?;
     let twice = repeated(&named);
     anyhow::ensure!(
         twice.is_empty(),
@@ -209,7 +209,7 @@ async fn generate(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     );
     let listed = items(&parsed.file(TOPICS, Shape::TOPICS)?, "topics")?;
     let topics: Option<Vec<&str>> = listed.iter().map(|it| it.get("topic")?.as_str()).collect();
-    let topics = topics.context("each of `topics` must be like {\"topic\": \"foo\"}")?;
+    let topics = topics.context("each entry of `topics` must have the form {\"topic\": \"foo\"}")?;
     let twice = repeated(&topics).join(", ");
     anyhow::ensure!(
         twice.is_empty(),
@@ -458,7 +458,7 @@ async fn cancel(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     }
     anyhow::ensure!(
         !parsed.has(CONTROLLER) || plan.dirs.is_empty(),
-        "only brokers can be asked about log directories: use --bootstrap-server for a file with log_dirs"
+        "log directory operations require brokers: use --bootstrap-server for a file with log_dirs"
     );
     let mut back = disks_of(client, &plan).await?.leaving();
     back.retain(|replica, _| plan.dirs.contains_key(replica));

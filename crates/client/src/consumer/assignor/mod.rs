@@ -20,31 +20,31 @@ mod sticky;
 #[cfg(test)]
 mod tests;
 
-/// A member as an assignor sees it.
+/// A group member and its subscription, as input to an assignor.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
-    /// The id the coordinator gave it.
+    /// The member id that the coordinator assigned.
     pub id: String,
-    /// The name of a static member.
+    /// The `group.instance.id` of a static member.
     pub instance_id: Option<String>,
-    /// The topics it wants.
+    /// The subscribed topics.
     pub topics: BTreeSet<Arc<str>>,
-    /// The partitions it has.
+    /// The partitions that the member currently owns.
     pub owned: Vec<TopicPartition>,
-    /// The generation in which it got them; -1 for none.
+    /// The generation in which the owned partitions were assigned; -1 for none.
     pub generation: i32,
-    /// Its `client.rack`.
+    /// The member's `client.rack`.
     pub rack: Option<String>,
-    /// What [`PartitionAssignor::user_data`] gave there.
+    /// The bytes that [`PartitionAssignor::user_data`] returned on that member.
     pub user_data: Option<Bytes>,
 }
 
-/// What there is to divide.
+/// The partitions to assign.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Layout {
-    /// The number of partitions of each topic that some member wants and that exists.
+    /// The partition count of each subscribed topic that exists.
     pub partitions: BTreeMap<Arc<str>, i32>,
-    /// The racks of the replicas of each partition, where brokers have any.
+    /// The racks of each partition's replicas, if the brokers have racks.
     pub racks: BTreeMap<TopicPartition, BTreeSet<String>>,
 }
 
@@ -70,7 +70,7 @@ impl Layout {
         layout
     }
 
-    /// Whether a partition has a replica in the member's rack.
+    /// Returns whether a partition has a replica in the member's rack.
     pub fn is_near(&self, member: &Member, partition: &TopicPartition) -> bool {
         let is_there = |rack| {
             self.racks
@@ -81,48 +81,53 @@ impl Layout {
     }
 }
 
-/// A way of the application's own to divide partitions in a classic group: see [`crate::Consumer::set_assignors`].
+/// A custom partition assignor for a classic group. See [`crate::Consumer::set_assignors`].
 pub trait PartitionAssignor: std::fmt::Debug + Send + Sync {
-    /// The name under which members agree on it.
+    /// Returns the name by which members select this assignor.
     fn name(&self) -> &str;
 
-    /// Whether members keep what they have while they rejoin (KIP-429). A partition that [`PartitionAssignor::assign`]
-    /// takes from a member is then held back for one round, so it should leave the others where they are.
+    /// Returns whether members keep their partitions during a rebalance (KIP-429). If so, a partition that
+    /// [`PartitionAssignor::assign`] takes from a member stays unassigned for one round, so the assignor
+    /// should move as few as possible.
     fn is_cooperative(&self) -> bool {
         false
     }
 
-    /// What this member tells the leader when it joins, given what it was assigned last and in which generation.
+    /// Returns the user data that this member sends to the group leader when it joins, given its last
+    /// assignment and that assignment's generation.
     fn user_data(&self, _last: &[TopicPartition], _generation: i32) -> Option<Bytes> {
         None
     }
 
-    /// Runs in the leader, on its runtime. Static members come first, by name; then the others, by id. A member without
-    /// an entry gets nothing.
+    /// Computes the assignment. Runs in the group leader, on its runtime. `members` lists static members
+    /// first, sorted by instance id, then the others by member id. A member without an entry gets no
+    /// partitions.
     fn assign(&self, members: &[Member], layout: &Layout) -> Assignment;
 }
 
 /// Those that a member offers, the best first.
 pub(super) type Assignors = Arc<[Arc<dyn PartitionAssignor>]>;
 
-/// The partitions of each member, by its id.
+/// The partitions assigned to each member, by member id.
 pub type Assignment = BTreeMap<String, Vec<TopicPartition>>;
 
-/// The ways to divide partitions that Java's consumer has too.
+/// The built-in assignors, which match those of the Java consumer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Assignor {
-    /// Of each topic, neighbouring partitions to one member; equal topics are divided equally.
+    /// Assigns each member a contiguous range of each topic. Topics with equal partition counts are split the
+    /// same way.
     Range,
-    /// All partitions in turn.
+    /// Assigns all partitions to the members in turn.
     RoundRobin,
-    /// Even, and as few partitions as possible move; all are given up for each rebalance.
+    /// Balances partitions while moving as few as possible. Every rebalance revokes all partitions.
     Sticky,
-    /// Even, and as few partitions as possible move; those that move are given up before they are given on.
+    /// Balances partitions while moving as few as possible. Only partitions that move are revoked, before
+    /// they are reassigned.
     CooperativeSticky,
 }
 
 impl Assignor {
-    /// Every assignor.
+    /// All built-in assignors.
     pub const ALL: [Assignor; 4] = [
         Assignor::Range,
         Assignor::RoundRobin,
@@ -130,7 +135,7 @@ impl Assignor {
         Assignor::CooperativeSticky,
     ];
 
-    /// The name in JoinGroup.
+    /// Returns the assignor's name in `JoinGroup` requests.
     pub fn name(&self) -> &'static str {
         match self {
             Assignor::Range => "range",
@@ -140,12 +145,12 @@ impl Assignor {
         }
     }
 
-    /// Whether members keep their partitions while they rejoin (KIP-429).
+    /// Returns whether members keep their partitions during a rebalance (KIP-429).
     pub fn is_cooperative(&self) -> bool {
         *self == Assignor::CooperativeSticky
     }
 
-    /// The assignor of that name, which may be the name of Java's class.
+    /// Returns the assignor with this name or Java class name.
     pub fn by_name(name: &str) -> Option<Assignor> {
         let class = name.strip_prefix("org.apache.kafka.clients.consumer.");
         match class.unwrap_or(name) {

@@ -77,7 +77,7 @@ impl Fetcher {
         let taken = match response {
             Ok(response) => self.take_response(response, &answer.asked, positions),
             Err(error) if error.is_retriable() => {
-                tracing::debug!(broker = answer.broker, %error, "fetching again");
+                tracing::debug!(broker = answer.broker, %error, "retrying fetch");
                 Ok(())
             }
             Err(error) => Err(error),
@@ -155,11 +155,11 @@ impl Fetcher {
             // What was fetched ahead may fail before its time.
             Some(_) if is_out_of_range && position.ahead.answers > 0 => self.back_off(position),
             Some(error) if is_out_of_range && !position.route.doubts_leader() => {
-                tracing::info!(%partition, offset = asked.wanted.offset, "the offset is out of range");
+                tracing::info!(%partition, offset = asked.wanted.offset, "fetch offset out of range; applying auto.offset.reset");
                 positions.move_to(partition, Place::End(self.config.auto_offset_reset));
                 if self.config.auto_offset_reset == OffsetReset::None {
                     let offset = asked.wanted.offset;
-                    let what = format!("{partition} has no offset {offset}, and auto.offset.reset is `none`");
+                    let what = format!("offset {offset} is out of range for {partition}, and auto.offset.reset is `none`");
                     return Err(ClientError::broker(what, error));
                 }
             }
@@ -177,7 +177,7 @@ impl Fetcher {
                     position.route.hint = Some((leader.leader_id, leader.leader_epoch));
                     position.route.not_before = None;
                 }
-                tracing::debug!(%partition, %error, "fetching again");
+                tracing::debug!(%partition, %error, "retrying fetch");
                 self.unreadable(partition, &ClientError::broker("fetching", error));
             }
         }
@@ -236,7 +236,7 @@ impl Fetcher {
                 positions.change(partition, |it| self.back_off(it));
                 return Err(error);
             }
-            tracing::warn!(%partition, offset, to = shared.end_offset, "the log was truncated; going back");
+            tracing::warn!(%partition, offset, to = shared.end_offset, "log truncation detected; resetting the position to the first divergent offset");
         }
         // The buffer goes in any case: nobody shall get records that are known to be lost.
         let place = Place::At {

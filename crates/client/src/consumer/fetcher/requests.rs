@@ -89,7 +89,7 @@ impl Fetcher {
                 .get(&partition)
                 .is_some_and(|it| !it.route.topic_id.is_zero())
             {
-                tracing::warn!(%partition, "its topic was deleted and made again; beginning as auto.offset.reset says");
+                tracing::warn!(%partition, "topic was deleted and re-created; applying auto.offset.reset");
                 place = Place::End(self.config.auto_offset_reset);
             }
             positions.move_to(&partition, place);

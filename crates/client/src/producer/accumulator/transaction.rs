@@ -76,14 +76,14 @@ impl Transaction {
     pub(crate) fn refusal(&self) -> ClientError {
         self.failure.clone().unwrap_or_else(|| {
             ClientError::refused(match self.phase {
-                Phase::Uninitialized => "the producer has a transactional id; call init_transactions first",
-                Phase::Ready => "no transaction is open; call begin_transaction",
-                Phase::Open => "a transaction is open; commit or abort it first",
+                Phase::Uninitialized => "transactional.id is set; call init_transactions first",
+                Phase::Ready => "no transaction is in progress; call begin_transaction",
+                Phase::Open => "a transaction is in progress; commit or abort it first",
                 Phase::Flushing | Phase::Committing => {
-                    "the transaction is being committed; call commit_transaction until it has an outcome"
+                    "the transaction is being committed; retry commit_transaction until it completes"
                 }
                 Phase::Aborting => {
-                    "the transaction is being aborted; call abort_transaction until it succeeds"
+                    "the transaction is being aborted; retry abort_transaction until it succeeds"
                 }
             })
         })
