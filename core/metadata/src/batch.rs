@@ -22,10 +22,10 @@ const AROUND_VALUE: usize = 32;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// The batch is damaged.
-    #[error("damaged batch: {0}")]
+    #[error("corrupt batch: {0}")]
     Batch(#[from] BatchError),
     /// The records in it are damaged.
-    #[error("damaged batch: {0}")]
+    #[error("corrupt batch: {0}")]
     Walk(#[from] wire::records::RecordError),
     /// A record cannot be understood.
     #[error("offset {offset}: {error}")]

@@ -15,19 +15,21 @@ const FRAME_VERSION: u32 = 1;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecordError {
     /// A record without a value.
-    #[error("a record of the metadata log has no value")]
+    #[error("metadata record has no value")]
     NoValue,
     /// A framing from a later time.
-    #[error("unknown frame version {0}; this version reads {FRAME_VERSION}")]
+    #[error("unsupported metadata record frame version {0}; expected {FRAME_VERSION}")]
     Frame(u32),
     /// A kind from a later time.
-    #[error("unknown kind of metadata record {kind}; a newer version wrote this log, start that one")]
+    #[error("unknown metadata record type {kind}; this log was written by a newer version, run that version")]
     Kind {
         /// The number of the kind.
         kind: u32,
     },
     /// A version from a later time, or none.
-    #[error("unknown version {version} of {name}; a newer version wrote this log, start that one")]
+    #[error(
+        "unsupported version {version} of {name}; this log was written by a newer version, run that version"
+    )]
     Version {
         /// The name of the record.
         name: &'static str,
@@ -38,7 +40,7 @@ pub enum RecordError {
     #[error("metadata record: {0}")]
     Decode(#[from] DecodeError),
     /// Bytes after the message.
-    #[error("{0} bytes after the end of a metadata record")]
+    #[error("{0} trailing bytes after a metadata record")]
     Trailing(usize),
 }
 

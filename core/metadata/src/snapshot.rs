@@ -66,13 +66,13 @@ pub enum SnapshotError {
     #[error(transparent)]
     Apply(#[from] ApplyError),
     /// It does not begin as a snapshot.
-    #[error("it does not begin with a snapshot header")]
+    #[error("missing snapshot header")]
     NoHeader,
     /// It was not written to its end.
-    #[error("it ends without a snapshot footer: it was not written to its end")]
+    #[error("missing snapshot footer: the snapshot is incomplete")]
     NoFooter,
     /// Something follows its end.
-    #[error("something follows its snapshot footer")]
+    #[error("unexpected data after the snapshot footer")]
     AfterFooter,
 }
 

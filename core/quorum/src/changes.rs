@@ -72,48 +72,50 @@ pub enum Change {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unchanged {
     /// Another node leads, or none.
-    #[error("this node does not lead the quorum")]
+    #[error("this node is not the quorum leader")]
     NotLeader,
     /// Two changes side by side could leave two majorities that share nobody.
-    #[error("the last change of the voters, or the election of the leader, is not committed yet")]
+    #[error("the previous voter change or leader election is not committed yet")]
     Busy,
     /// `kraft.version` 0.
     #[error(
-        "the voters are those of controller.quorum.voters (kraft.version 0): `gracchus quorum add` or `kafka-features \
-         upgrade --feature kraft.version=1` lets them change"
+        "the quorum is static (controller.quorum.voters, kraft.version 0); make it dynamic with `gracchus \
+         quorum add` or `kafka-features upgrade --feature kraft.version=1`"
     )]
     Configured,
     /// There are none.
-    #[error("this cluster has no voters: ZooKeeper elects its controller, among all nodes that may be one")]
+    #[error(
+        "this cluster has no voters: its controller is elected through ZooKeeper among all eligible nodes"
+    )]
     Ensemble,
     /// No id, or no directory.
-    #[error("a voter is named by its node.id and the id of its metadata directory")]
+    #[error("a voter requires a node.id and a metadata directory id")]
     Unnamed,
     /// Its id votes already, with this directory or another.
-    #[error("node {} is a voter already, with directory {}", .0.id, .0.directory_id)]
+    #[error("node {} is already a voter, with directory id {}", .0.id, .0.directory_id)]
     Duplicate(ReplicaKey),
     /// No such voter.
-    #[error("node {} with directory {} is not a voter", .0.id, .0.directory_id)]
+    #[error("node {} with directory id {} is not a voter", .0.id, .0.directory_id)]
     NotFound(ReplicaKey),
     /// A quorum needs one.
     #[error("node {0} is the last voter: add another first")]
     Last(BrokerId),
     /// It does not know `kraft.version` 1.
-    #[error("node {0} does not work with kraft.version 1: upgrade it first")]
+    #[error("node {0} does not support kraft.version 1: upgrade it first")]
     TooOld(BrokerId),
     /// What is meant for it would reach another.
     #[error(
-        "voter {0} is known by the same address: give each controller an address of its own in advertised.listeners"
+        "voter {0} has the same address; give each controller a unique address in advertised.listeners"
     )]
     SameAddress(BrokerId),
     /// It does not fetch.
     #[error(
-        "node {} with directory {} does not follow the metadata log: start it, with this cluster's controllers in \
-         controller.quorum.bootstrap.servers", .0.id, .0.directory_id
+        "node {} with directory id {} is not fetching the metadata log; start it with this cluster's \
+         controllers in controller.quorum.bootstrap.servers", .0.id, .0.directory_id
     )]
     Unheard(ReplicaKey),
     /// Commits would wait for it.
-    #[error("node {id} is catching up with the metadata log: it lacks {lacks} records")]
+    #[error("node {id} is still catching up with the metadata log: it is {lacks} records behind")]
     Behind {
         /// The node.
         id: BrokerId,
@@ -122,12 +124,13 @@ pub enum Unchanged {
     },
     /// The change would be the last thing that the quorum does.
     #[error(
-        "the voters that would remain have no majority that runs: start node {0}, or remove that one first"
+        "a majority of the remaining voters would not be online: start node {0}, or remove it first"
     )]
     NoMajority(BrokerId),
     /// Its directory is not known.
     #[error(
-        "voter {0} has not told the leader of its directory: all voters have to run, in a version that does"
+        "voter {0} has not reported its directory id to the leader; all voters must be online and run a \
+         version that reports it"
     )]
     Untold(BrokerId),
 }

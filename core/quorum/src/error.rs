@@ -20,7 +20,7 @@ pub enum OpenError {
         error: io::Error,
     },
     /// A file says what it cannot mean.
-    #[error("{path} is damaged: {what}")]
+    #[error("{path} is corrupt: {what}")]
     File {
         /// The file.
         path: PathBuf,
@@ -32,8 +32,9 @@ pub enum OpenError {
     Log(#[from] storage::OpenError),
     /// Records that were durable cannot be read: cutting the log there would lose them.
     #[error(
-        "the metadata log in {path} can be read up to offset {readable} only, but was durable up to {synced}{fault}; \
-         restore {path} from a copy: the topics made since then are in it"
+        "the metadata log in {path} is readable only up to offset {readable}, but was synced up to offset \
+         {synced}{fault}; restore {path} from a backup: topics created after the readable offset are \
+         recorded only there"
     )]
     Lost {
         /// The folder.
@@ -47,7 +48,8 @@ pub enum OpenError {
     },
     /// The log does not begin where the snapshots end.
     #[error(
-        "the metadata log in {path} begins at offset {start}, and no snapshot holds what came before; restore {path} from a copy"
+        "the metadata log in {path} starts at offset {start}, and no snapshot covers the earlier offsets; \
+         restore {path} from a backup"
     )]
     Gap {
         /// The folder.
@@ -56,7 +58,7 @@ pub enum OpenError {
         start: Offset,
     },
     /// A record that cannot be understood: what comes after it cannot be trusted.
-    #[error("the metadata log in {path} cannot be read: {error}")]
+    #[error("cannot read the metadata log in {path}: {error}")]
     Read {
         /// The folder.
         path: PathBuf,
@@ -64,7 +66,7 @@ pub enum OpenError {
         error: ReadError,
     },
     /// A record that contradicts the ones before.
-    #[error("the metadata log in {path} contradicts itself near offset {offset}: {error}")]
+    #[error("the metadata log in {path} is inconsistent near offset {offset}: {error}")]
     Apply {
         /// The folder.
         path: PathBuf,
@@ -78,7 +80,8 @@ pub enum OpenError {
     Voters(String),
     /// The cluster uses a level this version does not know.
     #[error(
-        "the cluster in {path} uses {feature} at level {level}, this version knows levels up to {max}: start a newer version"
+        "the cluster in {path} uses {feature} level {level}, but this version supports only levels up to \
+         {max}: run a newer version"
     )]
     Level {
         /// The folder.
@@ -92,8 +95,9 @@ pub enum OpenError {
     },
     /// The cluster is from when KRaft was a preview.
     #[error(
-        "the cluster in {0} is of Apache Kafka 3.0 to 3.2, or still at their metadata.version: start it with Apache Kafka \
-         3.9, run `kafka-features.sh upgrade --metadata 3.3`, stop it, and start here again"
+        "the cluster in {0} has a metadata.version of Apache Kafka 3.0 to 3.2, which is unsupported; start \
+         it with Apache Kafka 3.9, run `kafka-features.sh upgrade --metadata 3.3`, stop it, and start this \
+         node again"
     )]
     Preview(PathBuf),
     /// The first records could not be appended.
@@ -132,7 +136,7 @@ impl std::fmt::Display for Fault {
 #[derive(Debug, thiserror::Error)]
 pub enum LogError {
     /// The disk failed.
-    #[error("the metadata log's disk failed at {path}: {error}")]
+    #[error("I/O error on the metadata log at {path}: {error}")]
     Disk {
         /// The file or folder.
         path: PathBuf,
@@ -140,19 +144,19 @@ pub enum LogError {
         error: io::Error,
     },
     /// The log refused the records.
-    #[error("the metadata log refused its records: {0}")]
+    #[error("cannot append to the metadata log: {0}")]
     Append(#[from] storage::AppendError),
     /// What was refused half-way is still there.
-    #[error("the end of the metadata log cannot be removed: {0}")]
+    #[error("cannot truncate the metadata log: {0}")]
     Cut(#[from] storage::ReadError),
     /// What stands in the log, or came from its leader, cannot be read.
-    #[error("records of the metadata log cannot be read: {0}")]
+    #[error("cannot read metadata records: {0}")]
     Read(ReadError),
     /// Going on could lose what is committed.
     #[error("{0}")]
     Quorum(String),
     /// The records do not fit their format.
-    #[error("records cannot be written: {0}")]
+    #[error("cannot encode metadata records: {0}")]
     Write(#[from] WriteError),
 }
 

@@ -113,7 +113,7 @@ fn read_records(path: PathBuf, content: Vec<u8>) -> Result<Bootstrap, OpenError>
         Ok(_) => Ok(Bootstrap::Records(all)),
         Err(_) if never_written => Ok(Bootstrap::Missing),
         Err(error) => {
-            let what = format!("{error}; the cluster holds nothing yet, so format the directory again");
+            let what = format!("{error}; the cluster has no data yet, so format the directory again");
             Err(OpenError::File { path, what })
         }
     }

@@ -59,7 +59,7 @@ impl fmt::Display for Generation {
 
 /// A text is not the name of a generation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("not the name of a generation: copy it whole from what `gracchus quorum recover` has printed")]
+#[error("invalid generation; use the complete value printed by `gracchus quorum recover`")]
 pub struct NoGeneration;
 
 impl FromStr for Generation {
@@ -123,7 +123,9 @@ impl Marks {
             let parsed = text(&path)?.map(|text| text.trim().parse()).transpose();
             parsed.map_err(|NoGeneration| OpenError::File {
                 path,
-                what: format!("it names no generation; write into it what {GENERATION} says on another node"),
+                what: format!(
+                    "invalid generation; replace its content with that of {GENERATION} on another node"
+                ),
             })
         };
         let address = |line: &str| {

@@ -145,8 +145,8 @@ impl OpenMember {
         if is_forgotten && raft.voters().latest().0.len() > 1 {
             raft.has_forgotten();
             loaded.warnings.push(format!(
-                "quorum-state in {} is missing or older than the log: this node votes again once it has heard a leader, or \
-                 all other controllers",
+                "quorum-state in {} is missing or older than the log; this node will not vote until it hears \
+                 from a leader or from all other controllers",
                 store.dir.display()
             ));
         }
@@ -167,8 +167,9 @@ impl OpenMember {
         }
         if !self.configured.has(ENSEMBLE) && quorum_state::is_of_ensemble(&*self.disk, dir)? {
             return Err(OpenError::Voters(
-                "this directory belongs to a cluster on ZooKeeper, and a quorum would be its second controller: set \
-                 zookeeper.connect and no controller.quorum key, or see \"Leaving ZooKeeper\" in docs/operations/zookeeper.md"
+                "this directory belongs to a ZooKeeper-mode cluster, and starting a quorum would create a \
+                 second active controller; set zookeeper.connect and remove the controller.quorum.* keys, or \
+                 see \"Leaving ZooKeeper\" in docs/operations/zookeeper.md"
                     .to_owned(),
             ));
         }
@@ -227,7 +228,7 @@ impl OpenMember {
             Some(start) if start > from => match damaged.into_iter().next() {
                 Some(what) => Err(OpenError::File {
                     path: dir.to_owned(),
-                    what: format!("{what}; restore it from a copy"),
+                    what: format!("{what}; restore it from a backup"),
                 }),
                 None => Err(OpenError::Gap {
                     path: dir.to_owned(),
@@ -248,7 +249,7 @@ impl OpenMember {
         let written = self.disk.replace(&path, content.render().as_bytes());
         written.map_err(disk(&path))?;
         warnings.push(format!(
-            "{} was missing or damaged: written again",
+            "{} was missing or corrupt and has been rewritten",
             path.display()
         ));
         Ok(())
@@ -291,7 +292,7 @@ impl OpenMember {
         }
         if log.log_end_offset() != loaded.sound.end.max(end) {
             let (opened, read) = (log.log_end_offset(), loaded.sound.end);
-            let what = format!("it ends at offset {opened} when opened, but at {read} when read");
+            let what = format!("inconsistent log end offset: {opened} when opened, but {read} when read");
             return Err(OpenError::File {
                 path: dir.to_owned(),
                 what,

@@ -104,9 +104,9 @@ fn read_segment(
             }
             Entry::Batch(batch) => {
                 let found = batch.header().base_offset;
-                break format!("offset {found} where {} belongs, at byte {position}", sound.end);
+                break format!("found offset {found}, expected {}, at byte {position}", sound.end);
             }
-            Entry::Message(_) => break format!("a message of an old format at byte {position}"),
+            Entry::Message(_) => break format!("unsupported legacy message format at byte {position}"),
         }
     };
     let name = path.file_name().unwrap_or_default().to_string_lossy();

@@ -63,7 +63,7 @@ pub(crate) fn read_newest(disk_of: &dyn Disk, dir: &Path, ids: &[SnapshotId]) ->
             }
             Err(error) => newest
                 .damaged
-                .push(format!("{} is damaged: {error}", path.display())),
+                .push(format!("{} is corrupt: {error}", path.display())),
         }
     }
     Ok(newest)

@@ -70,8 +70,8 @@ pub(crate) fn keeps_its_voters() -> ControlRecord {
 
 fn not_the_voter(only: ReplicaKey, me: &Voter) -> OpenError {
     OpenError::Voters(format!(
-        "the one voter of this quorum is node {} with directory {}, but this is node {} with directory {}: check node.id and \
-         metadata.log.dir",
+        "the only voter of this quorum is node {} with directory id {}, but this is node {} with directory \
+         id {}: check node.id and metadata.log.dir",
         only.id, only.directory_id, me.id, me.directory_id
     ))
 }
@@ -165,7 +165,7 @@ impl Known {
         match self.kraft_version {
             ..=1 => Ok(()),
             level => Err(OpenError::Voters(format!(
-                "the quorum uses kraft.version {level}, this version knows 0 and 1"
+                "the quorum uses kraft.version {level}, but this version supports only 0 and 1"
             ))),
         }
     }
@@ -181,7 +181,7 @@ impl Known {
         let voters = self.voters();
         if voters.is_some() && configured.has(ENSEMBLE) {
             return Err(OpenError::Voters(
-                "this directory belongs to a cluster with a quorum of its own: take zookeeper.connect out"
+                "this directory belongs to a KRaft cluster; remove zookeeper.connect"
                     .to_owned(),
             ));
         }
@@ -196,8 +196,8 @@ impl Known {
         }
         if voters.0.is_empty() && bootstrap.is_empty() {
             return Err(OpenError::Voters(
-                "this node has no quorum to belong to: format the directory with --standalone, or set \
-                 controller.quorum.bootstrap.servers, or controller.quorum.voters=ID@HOST:PORT"
+                "no controller quorum is configured; format the directory with --standalone, or set \
+                 controller.quorum.bootstrap.servers or controller.quorum.voters=ID@HOST:PORT"
                     .to_owned(),
             ));
         }

@@ -9,10 +9,10 @@ use super::replica::Breach;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LeaderRefusal {
     /// This broker does not lead the partition.
-    #[error("this broker does not lead the partition")]
+    #[error("this broker is not the leader of the partition")]
     NotLeader,
     /// The client knows an older leader (rule 61).
-    #[error("leader epoch {asked} is older than the current {current}")]
+    #[error("leader epoch {asked} is older than the current epoch {current}")]
     Fenced {
         /// The epoch in the request.
         asked: LeaderEpoch,
@@ -20,7 +20,7 @@ pub enum LeaderRefusal {
         current: LeaderEpoch,
     },
     /// The client knows a newer leader than this broker does (rule 61).
-    #[error("leader epoch {asked} is newer than the current {current}")]
+    #[error("leader epoch {asked} is newer than the current epoch {current}")]
     Unknown {
         /// The epoch in the request.
         asked: LeaderEpoch,
@@ -28,7 +28,7 @@ pub enum LeaderRefusal {
         current: LeaderEpoch,
     },
     /// It was elected although it may lack records, and its log is not durable yet.
-    #[error("the leader was elected uncleanly and makes its log durable first")]
+    #[error("the leader is recovering from an unclean leader election")]
     Recovering,
     /// The disk under the log has failed (rule 107).
     #[error("the log directory of the partition is offline")]
@@ -54,7 +54,7 @@ pub enum AppendRefused {
     #[error(transparent)]
     Leader(#[from] LeaderRefusal),
     /// acks=all with fewer replicas in sync than are needed (rule 54).
-    #[error("{in_sync} replicas are in sync, {needed} are needed")]
+    #[error("the ISR has {in_sync} replica(s), but {needed} are required (min.insync.replicas)")]
     NotEnoughReplicas {
         /// Those in sync.
         in_sync: usize,
@@ -85,11 +85,11 @@ pub enum DeletionRefused {
     Leader(#[from] LeaderRefusal),
     /// The topic keeps the newest record of each key, whatever its age.
     #[error(
-        "records of a compacted topic without `delete` in its cleanup.policy cannot be deleted by offset"
+        "cannot delete records from a topic whose cleanup.policy does not include `delete`"
     )]
     Policy,
     /// Below zero, or above what is committed.
-    #[error("offset {offset} is not within the committed records, which end at {high_watermark}")]
+    #[error("offset {offset} is out of range: the high watermark is {high_watermark}")]
     OutOfRange {
         /// The offset in the request.
         offset: Offset,
@@ -113,10 +113,10 @@ impl DeletionRefused {
 #[derive(Debug, thiserror::Error)]
 pub enum CutRefused {
     /// It leads: the others go by its log.
-    #[error("the log of a leader is not cut")]
+    #[error("cannot truncate the log of a leader")]
     Leads,
     /// It follows somebody else by now, or its log ends elsewhere: what would be cut may have counted since.
-    #[error("the cut is for a log of before")]
+    #[error("stale truncation request")]
     Overtaken,
     /// The disk under the log has failed (rule 107).
     #[error("the log directory of the partition is offline")]
@@ -136,14 +136,14 @@ impl From<std::io::Error> for CutRefused {
 #[derive(Debug, thiserror::Error)]
 pub enum FollowRefused {
     /// The replica follows somebody else by now, or its log ends elsewhere (rule 68).
-    #[error("the answer is to a question of before")]
+    #[error("stale fetch response")]
     Overtaken,
     /// The disk under the log has failed (rule 107).
     #[error("the log directory of the partition is offline")]
     Offline,
     /// The log notes an epoch at its end in which nothing was written, and would take the records for its own: it is to be cut
     /// at its end first.
-    #[error("records of epoch {found} come behind epoch {noted}, in which nothing was written")]
+    #[error("received records of leader epoch {found}, but the log ends with the empty epoch {noted}")]
     EmptyEpoch {
         /// That of the records.
         found: LeaderEpoch,
@@ -152,11 +152,11 @@ pub enum FollowRefused {
     },
     /// The log has nothing that the leader keeps, and ends inside of the first batch, where records were deleted up to. It is
     /// to begin anew with that batch, and to be given the same records: the leader would refuse a fetch from there.
-    #[error("the log begins inside of the batch at offset {0}")]
+    #[error("the log start offset is inside the batch at offset {0}")]
     InsideOfBatch(Offset),
     /// The log ends where the leader's begins, with records of an earlier leader that are not known to be committed. Nothing is
     /// left to compare them with: it is to begin anew there.
-    #[error("what the log has before offset {0} cannot be compared with the leader's")]
+    #[error("cannot verify the records before offset {0} against the leader's log")]
     Uncompared(Offset),
     /// The response is not what the leader read: it was deposed, and rewrote the file before sending it (KAFKA-18723).
     #[error(
@@ -190,13 +190,13 @@ pub enum FetchRefused {
     #[error(transparent)]
     Leader(#[from] LeaderRefusal),
     /// Before the log's start, after its end, or in an epoch the log knows nothing of (rule 64).
-    #[error("offset {0} is not in the log")]
+    #[error("offset {0} is out of range")]
     OutOfRange(Offset),
     /// Who fetches as a follower is none (rule 64): newer metadata is on its way to one of both.
-    #[error("broker {0} has no replica of the partition")]
+    #[error("broker {0} is not a replica of the partition")]
     NotAReplica(BrokerId),
     /// The broker has started anew since (KIP-903).
-    #[error("broker epoch {asked} is older than {newest}, which has fetched already")]
+    #[error("stale broker epoch {asked}: the replica has already fetched with epoch {newest}")]
     OldProcess {
         /// The one that asks.
         asked: BrokerEpoch,
@@ -204,7 +204,7 @@ pub enum FetchRefused {
         newest: BrokerEpoch,
     },
     /// No registration of the broker is known that gave it this epoch: newer metadata is on its way, or somebody made it up.
-    #[error("broker epoch {0} is not the one that the broker is registered with")]
+    #[error("broker epoch {0} does not match the broker's registration")]
     UnknownProcess(BrokerEpoch),
     /// The log could not be read.
     #[error(transparent)]

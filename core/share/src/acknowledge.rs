@@ -44,16 +44,19 @@ pub struct Acknowledgement {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AcknowledgeError {
     /// They overlap, or go backwards.
-    #[error("acknowledgements have to be in the order of their offsets, each offset once")]
+    #[error("acknowledgement batches must be in ascending offset order and must not overlap")]
     Disorder,
     /// Nobody can hold it.
-    #[error("offset {0} lies beyond all that was delivered")]
+    #[error("offset {0} has not been delivered yet")]
     NeverDelivered(i64),
     /// Somebody else holds it, or nobody.
-    #[error("the member does not hold offset {0}: its lock has run out, or it has acknowledged it before")]
+    #[error(
+        "offset {0} is not acquired by this member: its acquisition lock expired, or it was already \
+         acknowledged"
+    )]
     NotHeld(i64),
     /// The group does not allow it.
-    #[error("locks are not renewed in this group: share.renew.acknowledge.enable is false")]
+    #[error("lock renewal is disabled for this group (share.renew.acknowledge.enable=false)")]
     NoRenewals,
 }
 

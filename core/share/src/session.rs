@@ -62,14 +62,15 @@ pub struct SessionLimits {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SessionError {
     /// It has ended, or never began.
-    #[error("the member has no share session at this broker")]
+    #[error("the member has no share session on this broker")]
     NotFound,
     /// A request was lost, or repeated.
-    #[error("the share session is not in epoch {0}")]
+    #[error("invalid share session epoch {0}")]
     Epoch(i32),
     /// There is no room.
     #[error(
-        "this broker has as many share sessions, or partitions in them, as it may; see group.share.max.share.sessions"
+        "this broker has reached its limit of share sessions (group.share.max.share.sessions) or of \
+         partitions in them"
     )]
     Full,
 }

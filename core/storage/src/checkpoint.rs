@@ -8,7 +8,7 @@ const VERSION: &str = "0";
 
 /// Why a checkpoint file cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line} is not {expected}")]
+#[error("line {line}: expected {expected}")]
 pub struct CheckpointError {
     line: usize,
     expected: &'static str,
@@ -23,12 +23,12 @@ pub(crate) fn parse_lines<T>(
     let text = std::str::from_utf8(content).map_err(|_| wrong(1, "text"))?;
     let mut lines = text.lines();
     if lines.next() != Some(VERSION) {
-        return Err(wrong(1, "the version 0"));
+        return Err(wrong(1, "version 0"));
     }
     let count = lines
         .next()
         .and_then(|line| line.parse::<usize>().ok())
-        .ok_or(wrong(2, "a count"))?;
+        .ok_or(wrong(2, "an entry count"))?;
     let mut entries = Vec::new();
     for (index, line) in lines.enumerate() {
         let fields: Vec<&str> = line.split_ascii_whitespace().collect();
@@ -36,7 +36,7 @@ pub(crate) fn parse_lines<T>(
     }
     match entries.len() == count {
         true => Ok(entries),
-        false => Err(wrong(2, "the number of entries")),
+        false => Err(wrong(2, "a count that matches the number of entries")),
     }
 }
 

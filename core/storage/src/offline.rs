@@ -29,7 +29,7 @@ pub enum SegmentFault {
     #[error(transparent)]
     Disk(#[from] io::Error),
     /// Bytes that are no entry: nothing behind them can be read.
-    #[error("no batch at byte {position}: {error}")]
+    #[error("invalid batch at byte {position}: {error}")]
     Broken {
         /// The place.
         position: u64,

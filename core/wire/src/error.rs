@@ -33,7 +33,7 @@ pub enum DecodeReason {
         left: usize,
     },
     /// An array of a request that is longer than Kafka allows.
-    #[error("an array of {count} elements, a request may have {limit}")]
+    #[error("array of {count} elements exceeds the request limit of {limit}")]
     ArrayTooLong {
         /// The number of elements announced.
         count: usize,
@@ -41,22 +41,22 @@ pub enum DecodeReason {
         limit: usize,
     },
     /// A string of a request that is longer than Kafka allows.
-    #[error("a string of {0} bytes, a request may have 32767")]
+    #[error("string of {0} bytes exceeds the request limit of 32767")]
     StringTooLong(usize),
     /// The elements of the frame would take more memory than a request may.
-    #[error("the elements take more than {limit} bytes of memory")]
+    #[error("the decoded elements exceed the memory limit of {limit} bytes")]
     BudgetExceeded {
         /// The bytes all elements together may take.
         limit: usize,
     },
     /// A null where the version knows none.
-    #[error("null in a field that cannot be null")]
+    #[error("null in a non-nullable field")]
     Null,
     /// A string that is not UTF-8.
     #[error("string is not UTF-8")]
     InvalidUtf8,
     /// A varint of more than 5 (10) bytes, or with bits beyond 32 (64).
-    #[error("varint is longer than its type")]
+    #[error("varint is too long")]
     VarintTooLong,
     /// Tags out of order, or one twice.
     #[error("tag {tag} after tag {previous}, expected ascending tags")]
@@ -73,7 +73,7 @@ pub enum DecodeReason {
         limit: usize,
     },
     /// A known tagged field that is shorter or longer than its size says.
-    #[error("tagged field takes {taken} bytes, its size says {size}")]
+    #[error("tagged field has {taken} bytes, but its declared size is {size}")]
     TagSize {
         /// The size announced.
         size: usize,
@@ -81,10 +81,10 @@ pub enum DecodeReason {
         taken: usize,
     },
     /// Bytes behind the message, where there must be none.
-    #[error("{0} bytes behind the message")]
+    #[error("{0} trailing bytes after the message")]
     TrailingBytes(usize),
     /// A version this message does not have.
-    #[error("{message} has no version {version}")]
+    #[error("unsupported version {version} of {message}")]
     UnsupportedVersion {
         /// The message's name.
         message: &'static str,
@@ -92,7 +92,7 @@ pub enum DecodeReason {
         version: i16,
     },
     /// A key that stands for no API or type of record known here.
-    #[error("{kind} {key} is unknown")]
+    #[error("unknown {kind} {key}")]
     UnknownKey {
         /// What the key counts: "api key", "record type".
         kind: &'static str,
@@ -105,7 +105,7 @@ pub enum DecodeReason {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum EncodeError {
     /// A version this message does not have.
-    #[error("{message} has no version {version}")]
+    #[error("unsupported version {version} of {message}")]
     UnsupportedVersion {
         /// The message's name.
         message: &'static str,
@@ -129,6 +129,6 @@ pub enum EncodeError {
         limit: usize,
     },
     /// A file range of the message that cannot be read into memory.
-    #[error("a file range of the message cannot be read: {0}")]
+    #[error("cannot read a file range of the message: {0}")]
     Unreadable(std::io::ErrorKind),
 }

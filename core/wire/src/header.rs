@@ -43,7 +43,7 @@ impl RequestHeader {
         let api_version = i16::from_be_bytes([version_high, version_low]);
         let api_key = ApiKey::from_key(key).ok_or_else(|| {
             reader.error(DecodeReason::UnknownKey {
-                kind: "api key",
+                kind: "API key",
                 key: i32::from(key),
             })
         })?;

@@ -39,8 +39,8 @@ pub(crate) fn keep_unknown(node: &Node, image: &Image, dirs: &OpenedDirs) -> Res
             let kept = dir.retire_folder(&folder.path, FolderKind::Stray, random_uuid()?);
             let kept = kept.map_err(StorageDirsError::at(dir.path()))?;
             tracing::warn!(
-                "the recovered metadata do not have {} on this broker: it is kept as {}; docs/operations/lost-majority.md \
-                 says how to get at its records",
+                "{} is not assigned to this broker in the recovered metadata; its directory was renamed to \
+                 {}; see docs/operations/lost-majority.md to recover its records",
                 folder.topic_partition,
                 kept.display()
             );

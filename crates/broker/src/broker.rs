@@ -82,16 +82,16 @@ pub enum StartError {
     #[error(transparent)]
     Join(#[from] CannotJoin),
     /// The audit log cannot be written.
-    #[error("audit.log.file cannot be opened: {0}; make its directory, or name another file")]
+    #[error("cannot open audit.log.file: {0}; create its directory or configure another path")]
     Audit(std::io::Error),
     /// The system gives no random numbers.
-    #[error("the system gives no random numbers: {0}")]
+    #[error("cannot get random numbers from the operating system: {0}")]
     Entropy(#[from] getrandom::Error),
     /// The system gives no thread, timer or the like.
     #[error("{}", lacking(.0))]
     System(std::io::Error),
     /// A signal came before the node served.
-    #[error("stopped by a signal during the start")]
+    #[error("startup interrupted by a signal")]
     Interrupted {
         /// Its number.
         signal: u8,
@@ -110,14 +110,14 @@ impl From<std::io::Error> for StartError {
 
 fn lacking(error: &std::io::Error) -> String {
     let remedy = match Errno::from_io_error(error) {
-        Some(Errno::MFILE | Errno::NFILE) => "; raise the limit of open files (ulimit -n)",
+        Some(Errno::MFILE | Errno::NFILE) => "; raise the open file limit (ulimit -n)",
         Some(Errno::AGAIN) => {
-            "; raise the limit of threads (ulimit -u), or set num.network.threads and num.io.threads lower"
+            "; raise the thread limit (ulimit -u), or lower num.network.threads and num.io.threads"
         }
         Some(Errno::NOMEM) => "; free some memory",
         _ => "",
     };
-    format!("the system does not give what a node needs: {error}{remedy}")
+    format!("cannot allocate system resources: {error}{remedy}")
 }
 
 /// A running node.
@@ -369,7 +369,7 @@ impl Parts {
         // Apache Kafka may be next, and would draw others than those that are registered.
         if matches!(logs, Logs::Close) && self.node.metadata.image().features.has_directory_ids() {
             for error in self.nameless.iter().filter_map(|dir| dir.publish_id().err()) {
-                tracing::warn!("the id of a directory is not in its meta.properties: {error}");
+                tracing::warn!("cannot write directory.id to meta.properties: {error}");
             }
         }
         if let Some(broker) = self.node.broker.get() {
@@ -612,7 +612,8 @@ fn log_start(config: &NodeConfig, dirs: &OpenedDirs) {
     );
     for error in &dirs.offline {
         tracing::error!(
-            "a log directory is offline, and what it holds is not served until it is in order: {error}"
+            "a log directory is offline; its partitions are unavailable on this broker until it is repaired: \
+             {error}"
         );
     }
 }
@@ -696,9 +697,10 @@ fn log_addresses(config: &NodeConfig, listeners: &[Arc<ListenerInfo>]) {
         match config.advertised.iter().find(|told| told.name == *name) {
             Some(told) => {
                 let port = if told.port == 0 { address.port() } else { told.port };
-                tracing::info!("{name} serves {address}; clients are told {}:{port}", told.host);
+                tracing::info!(
+                    "listener {name} is listening on {address}, advertised as {}:{port}", told.host);
             }
-            None => tracing::info!("{name} serves {address} for controllers"),
+            None => tracing::info!("controller listener {name} is listening on {address}"),
         }
     }
 }
@@ -830,7 +832,7 @@ mod tests {
         let error = StartError::from(std::io::Error::from(Errno::MFILE));
         let text = error.to_string();
         assert!(
-            text.ends_with("; raise the limit of open files (ulimit -n)"),
+            text.ends_with("; raise the open file limit (ulimit -n)"),
             "{text}"
         );
         assert!(text.contains("Too many open files"), "{text}");

@@ -48,7 +48,7 @@ impl Drop for HaltOnPanic {
     fn drop(&mut self) {
         if std::thread::panicking() {
             self.halt.call(format!(
-                "the thread `{}` panicked; this is a bug, please report it",
+                "thread `{}` panicked; this is a bug, please report it",
                 self.thread
             ));
         }
@@ -71,7 +71,7 @@ mod tests {
             panic!("planned");
         });
         assert!(panicked.join().is_err());
-        assert!(halt.called().await.starts_with("the thread `syncer` panicked"));
+        assert!(halt.called().await.starts_with("thread `syncer` panicked"));
     }
 
     #[tokio::test]

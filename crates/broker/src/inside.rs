@@ -173,7 +173,7 @@ mod tests {
             240
         );
         assert_eq!(hour.samples().count(), 240);
-        assert_eq!(inside.disks().dirs[0].journal, "none is needed yet");
+        assert_eq!(inside.disks().dirs[0].journal, "not needed yet");
         broker.stop();
     }
 

@@ -103,7 +103,7 @@ impl Survivor {
         let (node, marks) = (self.copy.node, &self.copy.marks);
         let mut known = marks.generation.iter().chain(&marks.superseded_by);
         if let Some(later) = known.find(|known| known.supersedes(Some(generation))) {
-            let why = format!("node {node} knows of a later recovery: use --join {later}");
+            let why = format!("node {node} has seen a later recovery; use --join {later}");
             return Err(RecoverError::Asked(why));
         }
         let is_static = self
@@ -112,7 +112,7 @@ impl Survivor {
             .is_some_and(|it| !it.quorum.voters.is_empty());
         if is_static && node.0 == generation.voter.id && !self.is_of(generation) {
             return Err(RecoverError::Asked(format!(
-                "node {node} has the id of the recovered voter and not its log: name the controllers in \
+                "node {node} has the id of the recovered voter but not its log; list the controllers in \
                  controller.quorum.bootstrap.servers instead of controller.quorum.voters"
             )));
         }
@@ -204,7 +204,7 @@ pub fn plan(
     let asked = |why: &str| RecoverError::Asked(why.to_owned());
     let of = |id: BrokerId| survivors.iter().find(|survivor| survivor.copy.node == id);
     let source =
-        of(from).ok_or_else(|| asked("--from names none of the nodes and copies that were given"))?;
+        of(from).ok_or_else(|| asked("--from does not match the node id of any --config or --copy"))?;
     let voter = match voter {
         Some(id) => of(id).and_then(Survivor::voter),
         None => source
@@ -213,8 +213,9 @@ pub fn plan(
     };
     let voter = voter.ok_or_else(|| {
         asked(
-            "the voter has to be a controller that --config names: go on at one, with --copy for a better log; if none is \
-             left, format a new one with --no-initial-controllers and the id of the cluster",
+            "the voter must be a controller given with --config; run this command on a controller, with \
+             --copy if another node has a more complete log; if no controller is left, format a new one with \
+             --no-initial-controllers and the cluster id",
         )
     })?;
     let copies: Vec<&LogCopy> = survivors.iter().map(|survivor| &survivor.copy).collect();

@@ -54,7 +54,7 @@ pub(crate) fn compile(
     let width = width(&parsed, false);
     if width > limits.width {
         return Err(format!(
-            "a character may be tried at {width} places, and the limit is {}",
+            "too complex: one character can match at {width} positions, and the limit is {}",
             limits.width
         ));
     }

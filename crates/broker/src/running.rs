@@ -69,7 +69,9 @@ impl Running {
         let (now, left_out) = self.as_far_as_possible(self.settings(image));
         // Set where another broker was asked, whose own settings they fit; or by another controller.
         for (name, mistakes) in left_out {
-            tracing::error!("the cluster's setting {name} is without effect here: {mistakes}");
+            tracing::error!(
+                "ignoring dynamic configuration {name}, which is invalid on this node: {mistakes}"
+            );
         }
         let now = Arc::new(now);
         let mut parts = self.parts.lock();

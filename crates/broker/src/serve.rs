@@ -46,7 +46,7 @@ pub fn serve_and(
             _ = signals.next() => {}
             reason = halt.called() => return Err(StartError::Halted(reason.to_owned())),
         }
-        tracing::info!("stopping; a second signal stops at once");
+        tracing::info!("stopping; send a second signal to exit immediately");
         match signals.or_signal(on_thread("stop", || broker.stop())).await {
             Ok(stopped) => stopped.map(|()| Exit::Clean).map_err(StartError::from),
             Err(signal) => Ok(Exit::AtOnce { signal }),
@@ -96,5 +96,5 @@ async fn on_thread<T: Send + 'static>(
     })?;
     result
         .await
-        .map_err(|_| io::Error::other(format!("the thread `{name}` panicked")))
+        .map_err(|_| io::Error::other(format!("thread `{name}` panicked")))
 }

@@ -62,8 +62,8 @@ impl OpenedDir {
 /// What to do about a directory that cannot be used.
 pub(crate) fn remedy(error: &std::io::Error) -> &'static str {
     match error.kind() {
-        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => "make room there",
-        _ => "name directories that this user may write to: log.dirs, or --data-dir of `gracchus dev`",
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => "free up disk space",
+        _ => "set log.dirs (or --data-dir of `gracchus dev`) to directories that this user can write to",
     }
 }
 
@@ -156,15 +156,15 @@ pub enum StorageDirsError {
     },
     /// Nothing is there, and other directories of this node are formatted: what it held is most likely elsewhere.
     #[error(
-        "{} has no meta.properties, and other directories of this node have: is it missing or not mounted? A new one is \
-         formatted by `gracchus storage format --ignore-formatted`",
+        "{} has no meta.properties, but other directories of this node do; check that it exists and is \
+         mounted, or format it as a new directory with `gracchus storage format --ignore-formatted`",
         .0.display()
     )]
     Missing(PathBuf),
     /// Only ZooKeeper knows what its partitions are.
     #[error(
-        "{} is of a broker that keeps its metadata in ZooKeeper: copy that cluster with `gracchus import zookeeper`, or \
-         migrate it to KRaft with Apache Kafka 3.9 first",
+        "{} belongs to a ZooKeeper-mode Apache Kafka broker; import that cluster with `gracchus import \
+         zookeeper`, or migrate it to KRaft with Apache Kafka 3.9 first",
         .0.display()
     )]
     OfZooKeeper(PathBuf),
@@ -180,7 +180,10 @@ pub enum StorageDirsError {
         error: std::io::Error,
     },
     /// It belongs to another node.
-    #[error("{} belongs to node {found}, this is node {expected}: check node.id and log.dirs", path.display())]
+    #[error(
+        "{} belongs to node {found}, but this is node {expected}: check node.id and log.dirs",
+        path.display()
+    )]
     Node {
         /// The directory.
         path: PathBuf,
@@ -190,7 +193,11 @@ pub enum StorageDirsError {
         expected: BrokerId,
     },
     /// It belongs to another cluster.
-    #[error("{} belongs to cluster {found}, {} to cluster {expected}: check log.dirs", path.display(), first.display())]
+    #[error(
+        "{} belongs to cluster {found}, but {} belongs to cluster {expected}: check log.dirs",
+        path.display(),
+        first.display()
+    )]
     Cluster {
         /// The directory.
         path: PathBuf,
@@ -202,10 +209,13 @@ pub enum StorageDirsError {
         expected: String,
     },
     /// It is a copy of another one.
-    #[error("{} has the same directory.id as another log directory: one is a copy, remove it from log.dirs", .0.display())]
+    #[error(
+        "{} has the same directory.id as another log directory; remove the duplicate from log.dirs",
+        .0.display()
+    )]
     Copy(PathBuf),
     /// The system gives no random numbers.
-    #[error("the system gives no random numbers: {0}")]
+    #[error("cannot get random numbers from the operating system: {0}")]
     Entropy(#[from] getrandom::Error),
 }
 

@@ -40,7 +40,7 @@ impl Format {
     pub fn brings(self) -> &'static str {
         match self {
             Format::Generations => {
-                "a node that was lost stops by itself when it comes back to a recovered quorum"
+                "a lost node shuts down automatically if it rejoins a recovered quorum"
             }
         }
     }

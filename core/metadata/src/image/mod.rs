@@ -45,19 +45,19 @@ use crate::record::MetadataRecord;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ApplyError {
     /// A topic was made twice.
-    #[error("topic {name} is made, but is there already")]
+    #[error("topic {name} already exists")]
     TopicExists {
         /// Its name.
         name: Arc<str>,
     },
     /// A record about a topic that is not there.
-    #[error("no topic has the id {id}")]
+    #[error("unknown topic id {id}")]
     UnknownTopic {
         /// The id.
         id: Uuid,
     },
     /// A record about a topic that is not there.
-    #[error("no topic is named {name}")]
+    #[error("unknown topic {name}")]
     UnknownTopicName {
         /// The name.
         name: Arc<str>,
@@ -81,7 +81,7 @@ pub enum ApplyError {
         error: PartitionError,
     },
     /// A record about another incarnation of a broker.
-    #[error("no broker {id} is registered with epoch {epoch}")]
+    #[error("broker {id} is not registered with epoch {epoch}")]
     UnknownBroker {
         /// The broker.
         id: BrokerId,
@@ -89,13 +89,13 @@ pub enum ApplyError {
         epoch: BrokerEpoch,
     },
     /// A rule of access was removed that is not there.
-    #[error("no acl has the id {id}")]
+    #[error("unknown ACL id {id}")]
     UnknownAcl {
         /// The id.
         id: Uuid,
     },
     /// Begin and end of a transaction do not alternate.
-    #[error("{0} out of place: transactions of the metadata log begin and end in turns")]
+    #[error("unexpected {0}: metadata transactions must alternate between begin and end")]
     Transaction(&'static str),
 }
 

@@ -81,7 +81,7 @@ pub enum PartitionError {
     #[error("unknown leader recovery state {0}")]
     LeaderRecovery(i8),
     /// The epochs of one partition are used up.
-    #[error("an epoch passed the end of its range")]
+    #[error("leader or partition epoch overflow")]
     Epoch,
 }
 

@@ -19,8 +19,9 @@ pub const ENSEMBLE: ReplicaKey = ReplicaKey {
 };
 
 /// What follows the words on a history that contradicts this node's.
-pub(super) const RESTORED: &str = "; ZooKeeper was restored from an old copy, and this node's log is kept as it is: see \
-                                   \"Leaving ZooKeeper\" in docs/operations/zookeeper.md";
+pub(super) const RESTORED: &str =
+    "; ZooKeeper was restored from an old backup; this node's log is unchanged; see \"Leaving ZooKeeper\" in \
+     docs/operations/zookeeper.md";
 
 fn ensemble() -> Node {
     Node {
@@ -67,7 +68,9 @@ impl Raft {
             return false;
         };
         let why =
-            format!("node {leader} is the controller of epoch {epoch}, which node {first} was{RESTORED}");
+            format!(
+                "node {leader} claims controller epoch {epoch}, which belonged to node {first}{RESTORED}"
+            );
         scene.out.push(Output::Halt(why));
         true
     }

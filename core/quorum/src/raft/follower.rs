@@ -196,8 +196,8 @@ impl Raft {
         if end < committed {
             let advice = if self.is_of_ensemble() { RESTORED } else { "" };
             scene.out.push(Output::Halt(format!(
-                "the leader of the metadata log lacks committed records: its epoch {} ends at offset {}, and {committed} is \
-                 committed here{advice}",
+                "the quorum leader is missing committed metadata records: its epoch {} ends at offset {}, \
+                 but this node has committed up to offset {committed}{advice}",
                 theirs.epoch, theirs.offset
             )));
             return;

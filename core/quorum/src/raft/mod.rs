@@ -483,9 +483,10 @@ impl Raft {
             // Unanswered: this node's epoch could draw the others to it.
             Request::Begin { leader, .. } if self.is_second_quorum(scene, leader.id) => {
                 scene.out.push(Output::Halt(format!(
-                    "node {} leads the quorum of this cluster, and this node has begun a second one on an empty disk: empty \
-                     its directories again, replace controller.quorum.voters by controller.quorum.bootstrap.servers, and \
-                     format it with --no-initial-controllers (docs/operations/quorum.md)",
+                    "node {} is the quorum leader of this cluster, but this node bootstrapped a second \
+                     quorum on an empty disk; empty this node's directories, replace \
+                     controller.quorum.voters with controller.quorum.bootstrap.servers, and format it with \
+                     --no-initial-controllers (docs/operations/quorum.md)",
                     leader.id
                 )));
             }

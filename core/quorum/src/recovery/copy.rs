@@ -59,7 +59,7 @@ impl LogCopy {
         copy.epoch = remembered.unwrap_or_default().max(copy.end.epoch);
         let durable = synced::read(disk_of, dir)?;
         if copy.end.offset < durable {
-            copy.damage.push(format!("it was durable up to offset {durable}"));
+            copy.damage.push(format!("the log is incomplete: it was synced up to offset {durable}"));
         }
         Ok(copy)
     }
@@ -101,7 +101,7 @@ impl LogCopy {
             Ok(())
         })?;
         if !goes_on {
-            let what = format!("its records do not go on from offset {}", self.end.offset);
+            let what = format!("the log has a gap at offset {}", self.end.offset);
             self.damage.push(what);
         }
         self.damage.extend(sound.fault.0);

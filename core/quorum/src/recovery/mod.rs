@@ -33,11 +33,12 @@ pub const NUMBER_LEAP: i64 = 1_000_000_000;
 #[derive(Debug, thiserror::Error)]
 pub enum RecoveryError {
     /// The copy says nothing of a cluster.
-    #[error("the metadata log of node {0} is empty: name a node or a copy that has one")]
+    #[error("the metadata log of node {0} is empty; choose a node or --copy directory that has metadata")]
     Empty(BrokerId),
     /// A second recovery from the old log would be a second cluster.
     #[error(
-        "this quorum was recovered already, and node {node} is from before that: join it with --join {generation}"
+        "this quorum was already recovered, and node {node} predates that recovery; join it with --join \
+         {generation}"
     )]
     Superseded {
         /// Whose copy was to be used.
@@ -46,10 +47,10 @@ pub enum RecoveryError {
         generation: Box<Generation>,
     },
     /// An epoch is at the end of its range.
-    #[error("the epochs of this cluster are used up")]
+    #[error("the leader epochs of this cluster are exhausted")]
     UsedUp,
     /// The image cannot be made again of its own records.
-    #[error("the metadata contradict themselves: {0}")]
+    #[error("inconsistent metadata: {0}")]
     Apply(#[from] ApplyError),
 }
 

@@ -65,7 +65,7 @@ fn a_log_that_is_shorter_than_it_was_durable_is_refused() {
     assert!(
         error
             .to_string()
-            .contains("restore /data/__cluster_metadata-0 from a copy"),
+            .contains("restore /data/__cluster_metadata-0 from a backup"),
         "{error}"
     );
 }
@@ -83,7 +83,8 @@ fn records_without_the_file_that_says_whose_they_are_are_kept() {
         let opened = try_open(Arc::new(disk.clone()), QuorumConfig::default()).unwrap();
         assert_eq!(opened.replay.image().topics.len(), 10, "{damage:?}");
         assert_eq!(opened.warnings.len(), 1, "{damage:?}");
-        assert!(opened.warnings[0].ends_with("partition.metadata was missing or damaged: written again"));
+        let warning = "partition.metadata was missing or corrupt and has been rewritten";
+        assert!(opened.warnings[0].ends_with(warning));
         drop(opened);
         // As it was, and durably so.
         disk.crash();
@@ -164,7 +165,7 @@ fn without_a_sound_snapshot_the_log_must_go_back_to_its_beginning() {
         .unwrap();
     disk.flip_bit(&folder().join(only.file_name()), 100, 3).unwrap();
     let error = try_open(Arc::new(disk.clone()), config.clone()).unwrap_err();
-    assert!(error.to_string().contains("restore it from a copy"), "{error}");
+    assert!(error.to_string().contains("restore it from a backup"), "{error}");
     disk.remove_file(&folder().join(only.file_name())).unwrap();
     let error = try_open(Arc::new(disk), config).unwrap_err();
     assert!(matches!(error, OpenError::Gap { .. }), "{error}");
@@ -176,7 +177,7 @@ fn a_quorum_state_that_names_no_epoch_is_not_guessed_at() {
     let path = folder().join("quorum-state");
     disk.replace(&path, b"").unwrap();
     let error = try_open(Arc::new(disk.clone()), QuorumConfig::default()).unwrap_err();
-    assert!(error.to_string().contains("quorum-state is damaged"), "{error}");
+    assert!(error.to_string().contains("quorum-state is corrupt"), "{error}");
     disk.restart();
     disk.remove_file(&path).unwrap();
     let opened = try_open(Arc::new(disk), QuorumConfig::default()).unwrap();

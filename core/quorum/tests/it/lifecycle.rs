@@ -211,7 +211,7 @@ fn only_the_one_voter_leads() {
     assert!(matches!(error, OpenError::Voters(_)), "{error}");
     let text = error.to_string();
     assert!(
-        text.contains("the one voter of this quorum is node 1") && text.contains("check node.id"),
+        text.contains("the only voter of this quorum is node 1") && text.contains("check node.id"),
         "{text}"
     );
     assert!(
@@ -253,7 +253,7 @@ fn a_log_of_a_later_time_is_left_alone() {
     assert!(
         error
             .to_string()
-            .contains("metadata.version at level 35, this version knows levels up to 34"),
+            .contains("metadata.version level 35, but this version supports only levels up to 34"),
         "{error}"
     );
     assert_eq!(read(&disk, "quorum-state"), before);

@@ -221,7 +221,7 @@ fn a_level_from_a_later_time_is_refused_unless_it_was_taken_back() {
         assert!(
             opened
                 .err()
-                .is_none_or(|error| error.to_string().ends_with("start a newer version"))
+                .is_none_or(|error| error.to_string().ends_with("run a newer version"))
         );
     }
 }

@@ -5,7 +5,7 @@
 //! accepted later. Our controller therefore raises the partition epoch when it refuses. Apache Kafka's does not, so the leader
 //! then proposes its current ISR in another order, which counts as a change.
 
-use model::ErrorCode;
+use model::{BrokerId, ErrorCode, Offset};
 
 use super::super::waits::Woken;
 use super::leading::{InSyncProposal, LogEnds, Order, Proposed};
@@ -84,6 +84,17 @@ impl<P, F: Clone> Replica<P, F> {
             reordering,
         });
         Some(proposal)
+    }
+
+    /// The lagging followers that the next proposal removes from the ISR, each with the offset that it has
+    /// reported in this epoch. Empty if that proposal only repeats an earlier one.
+    pub fn late_followers(&self) -> Vec<(BrokerId, Option<Offset>)> {
+        let leading = self.as_leader().filter(|it| it.proposed.is_none());
+        let followers = leading.into_iter().flat_map(|it| &it.followers);
+        followers
+            .filter(|it| it.member.in_sync && it.late_below.is_some())
+            .map(|it| (it.member.id, it.told.map(|told| told.end)))
+            .collect()
     }
 
     fn log_ends(&self) -> LogEnds {

@@ -11,8 +11,8 @@ use super::{Replica, Role};
 pub enum Breach {
     /// Rule 33.
     #[error(
-        "log start {start}, last stable offset {stable}, high watermark {high_watermark}, durable end {durable} and log end \
-         {end} are not in their order"
+        "offsets out of order: log start offset {start}, last stable offset {stable}, high watermark \
+         {high_watermark}, synced offset {durable}, log end offset {end}"
     )]
     Order {
         /// The first offset.
@@ -28,7 +28,7 @@ pub enum Breach {
     },
     /// Two processes would write in one epoch.
     #[error(
-        "it is to lead in epoch {epoch}, but epoch {found} was in its log already when the broker started"
+        "elected leader in epoch {epoch}, but the log already contained epoch {found} at broker startup"
     )]
     EpochAgain {
         /// The epoch of the leadership.
@@ -37,7 +37,9 @@ pub enum Breach {
         found: LeaderEpoch,
     },
     /// The watermark would move past what a replica in sync has told.
-    #[error("the high watermark would move to {to}, but a replica in sync has told {told} only")]
+    #[error(
+        "the high watermark would advance to {to}, but an in-sync replica has only reached offset {told}"
+    )]
     NotOnAll {
         /// Where it would move.
         to: Offset,
@@ -45,7 +47,7 @@ pub enum Breach {
         told: Offset,
     },
     /// A log goes on with a newer epoch, never with an older one.
-    #[error("the leader sent records of epoch {found} behind those of epoch {newest}")]
+    #[error("the leader sent records of epoch {found} after records of epoch {newest}")]
     OlderEpoch {
         /// The epoch of the batch.
         found: LeaderEpoch,
@@ -53,7 +55,7 @@ pub enum Breach {
         newest: LeaderEpoch,
     },
     /// Something is left behind a cut.
-    #[error("the log was cut at {cut}, but {what} still says {found}")]
+    #[error("the log was truncated to offset {cut}, but {what} is still at {found}")]
     NotCut {
         /// Where.
         cut: Offset,
@@ -98,13 +100,13 @@ impl<P, F: Clone> Replica<P, F> {
     pub(super) fn check_cut(&mut self, cut: Offset, woken: &mut Vec<Woken<P, F>>) {
         let end = self.log.log_end_offset();
         let named = [
-            ("the log", end),
-            ("what is durable", self.log.synced_offset()),
-            ("what its files have", self.log.flushed_offset()),
+            ("the log end offset", end),
+            ("the synced offset", self.log.synced_offset()),
+            ("the flushed offset", self.log.flushed_offset()),
             ("the high watermark", self.high_watermark),
         ];
         let left = named.into_iter().find(|(_, found)| *found > cut);
-        let left = left.or_else(|| self.has_empty_epoch().then_some(("the newest epoch", end)));
+        let left = left.or_else(|| self.has_empty_epoch().then_some(("the latest leader epoch", end)));
         if let Some((what, found)) = left.filter(|_| !matches!(self.role, Role::Offline)) {
             self.breached(Breach::NotCut { cut, what, found }, woken);
         }

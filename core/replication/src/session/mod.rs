@@ -58,7 +58,7 @@ pub enum SessionError {
     #[error("fetch session {0} does not exist")]
     NotFound(i32),
     /// Not the round that comes next.
-    #[error("fetch session epoch {found} is not the expected {expected}")]
+    #[error("invalid fetch session epoch: expected {expected}, got {found}")]
     Epoch {
         /// The one in the request.
         found: i32,
@@ -66,7 +66,7 @@ pub enum SessionError {
         expected: i32,
     },
     /// The session names topics by id and the request by name, or the other way round.
-    #[error("the request names topics in another way than its session")]
+    #[error("the request and its fetch session disagree on the use of topic ids")]
     TopicIds,
 }
 

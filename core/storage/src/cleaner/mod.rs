@@ -58,7 +58,7 @@ pub struct CleanerLimits {
 #[derive(Debug, thiserror::Error)]
 pub enum CleanError {
     /// The log was cut, closed or deleted meanwhile, or old segments have left it: nothing is wrong.
-    #[error("the log has changed meanwhile")]
+    #[error("the log changed during compaction")]
     Overtaken,
     /// The disk, or what is in the log.
     #[error(transparent)]

@@ -588,7 +588,7 @@ fn rule_121_aborted_records_that_their_index_has_lost_supersede_nothing() {
     let cleaning = topic.begin(LIMITS);
     let told = topic.run(cleaning).unwrap_err().to_string();
     assert!(
-        told.ends_with("offset 3 is missing in 00000000000000000002.txnindex"),
+        told.ends_with("offset 3 is missing from 00000000000000000002.txnindex"),
         "{told}"
     );
     assert_eq!(topic.content()[0], "0..0 0:a=1");
@@ -620,7 +620,7 @@ fn rule_121_aborted_records_supersede_nothing_though_their_marker_lies_beyond_wh
         let cleaning = Cleaning::begin(log, dirt, limits, [1, 2], topic.now_ms).unwrap();
         let told = topic.run(cleaning).unwrap_err().to_string();
         assert!(
-            told.ends_with("offset 4 is missing in 00000000000000000004.txnindex"),
+            told.ends_with("offset 4 is missing from 00000000000000000004.txnindex"),
             "{told}"
         );
         assert_eq!(topic.content()[0], "0..0 0:a=1");
@@ -887,7 +887,7 @@ fn rule_121_what_the_disk_does_not_deliver_is_damage_of_its_segment() {
     });
     let error = (0..10).find_map(|_| cleaning.step().err()).unwrap();
     assert!(
-        error.to_string().starts_with("segment 0 cannot be read"),
+        error.to_string().starts_with("cannot read segment 0"),
         "{error}"
     );
 }

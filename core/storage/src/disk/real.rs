@@ -42,7 +42,7 @@ fn open_file(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
         Err(error) if !matches!(errno(&error), Some(Errno::NXIO | Errno::ISDIR)) => Err(error),
         _ => Err(io::Error::new(
             io::ErrorKind::InvalidInput,
-            format!("{name} is no regular file; put it elsewhere"),
+            format!("{name} is not a regular file; move it elsewhere"),
         )),
     }
 }
@@ -371,7 +371,7 @@ mod tests {
             assert_eq!(RealDisk.sync_dir(path).is_ok(), path == &dir, "{path:?}");
         }
         let error = RealDisk.open(&pipe).unwrap_err().to_string();
-        assert_eq!(error, "pipe is no regular file; put it elsewhere");
+        assert_eq!(error, "pipe is not a regular file; move it elsewhere");
         fs::rename(&pipe, folder.path().join(".lock")).unwrap();
         assert!(RealDisk.lock_dir(folder.path()).is_err());
         // A link to a file is as good as the file.

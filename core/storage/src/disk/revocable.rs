@@ -47,7 +47,7 @@ impl RevocableDisk {
 
 /// What is said to who comes too late.
 pub(crate) fn out_of_use() -> io::Error {
-    io::Error::other("the log directory is out of use")
+    io::Error::other("the log directory is offline")
 }
 
 impl Disk for RevocableDisk {

@@ -111,7 +111,7 @@ impl Journal {
     pub fn create(disk: &dyn Disk, dir: &Path, bytes: u64, entropy: u64) -> io::Result<Journal> {
         for name in [NAMES[0], NAMES[1], NOTE] {
             if disk.exists(&dir.join(name))? {
-                return Err(io::Error::other("there is a journal already"));
+                return Err(io::Error::other("a journal already exists"));
             }
         }
         // No journal is used for so long that the numbers end.
@@ -287,7 +287,7 @@ impl Journal {
     fn make_room(&mut self, size: u64) -> io::Result<u64> {
         self.buffer.clear();
         if self.has_room(size) != Takes::Now {
-            return Err(io::Error::other("no room in the journal for a round"));
+            return Err(io::Error::other("not enough space in the journal for this write"));
         }
         if !self.fits(size) {
             self.switch();

@@ -242,12 +242,12 @@ impl File {
         let length = self.reader.end;
         Some(match self.reader.mark {
             _ if length != newest.bytes => {
-                format!("has {length} bytes, not the {} it was made with", newest.bytes)
+                format!("has {length} bytes, expected {}", newest.bytes)
             }
-            None => "is damaged at its start".to_owned(),
-            Some(mark) if mark.journal != newest.journal => "is of another journal".to_owned(),
+            None => "has a corrupt header".to_owned(),
+            Some(mark) if mark.journal != newest.journal => "belongs to another journal".to_owned(),
             Some(mark) if mark.turn.saturating_add(1) < newest.turn => {
-                "is an older copy of what it was".to_owned()
+                "is an outdated version of the file".to_owned()
             }
             Some(_) => return None,
         })
@@ -271,7 +271,7 @@ impl File {
     /// What was found to be missing in its middle.
     fn damage(&self) -> Option<String> {
         let position = self.reader.damage?;
-        Some(format!("{} is damaged at byte {position}", self.name))
+        Some(format!("{} is corrupt at byte {position}", self.name))
     }
 
     /// Whether nothing was ever written to it.
@@ -310,7 +310,7 @@ fn in_turns(
         let place = if is_newest { &mut last } else { &mut before };
         match place {
             None => *place = Some(file),
-            Some(File { name: other, .. }) => damage.push(format!("{name} is a copy of {other}")),
+            Some(File { name: other, .. }) => damage.push(format!("{name} is a duplicate of {other}")),
         }
     }
     for file in doubtful {
@@ -362,7 +362,7 @@ impl JournalContent {
                 .open_read(&dir.join(name))
                 .is_err_and(|error| is_no_file(&error))
             {
-                content.damage.push(format!("{name} is no regular file"));
+                content.damage.push(format!("{name} is not a regular file"));
                 content.no_files.push(name);
                 content.is_in_part |= name == KEPT;
             }
@@ -402,7 +402,7 @@ impl JournalContent {
         let mut damage = Vec::new();
         match noted {
             Noted::Nothing => damage.push(format!("{NOTE} is missing")),
-            Noted::Unreadable => damage.push(format!("{NOTE} is damaged")),
+            Noted::Unreadable => damage.push(format!("{NOTE} is corrupt")),
             _ => {}
         }
         let [before, last] = in_turns(files, &newest, &mut damage)?;
@@ -420,7 +420,7 @@ impl JournalContent {
             is_in_part |= file.reader.damage.is_some() || next < newest.first;
             if next < newest.first {
                 let missing = newest.first - next;
-                damage.push(format!("{} lacks its last {missing} entries", file.name));
+                damage.push(format!("{} is missing its last {missing} entries", file.name));
             }
         }
         if let Some(mut file) = last {
@@ -444,12 +444,12 @@ impl JournalContent {
     /// Nothing says what the files have to hold.
     fn tell_of_unmarked(&mut self, files: &[Option<File>; 2], noted: Noted) -> io::Result<()> {
         if noted == Noted::Unreadable {
-            self.damage.push(format!("{NOTE} is damaged"));
+            self.damage.push(format!("{NOTE} is corrupt"));
         }
         for file in files.iter().flatten() {
             // A crash while it was made leaves it blank.
             if noted == Noted::Unreadable || !file.is_blank().map_err(in_file(file.name))? {
-                self.damage.push(format!("{} is damaged at its start", file.name));
+                self.damage.push(format!("{} has a corrupt header", file.name));
             }
         }
         self.is_in_part |= !self.damage.is_empty();

@@ -241,7 +241,7 @@ fn damage_in_the_middle_is_told_and_what_comes_later_is_read() {
     assert_eq!(world.bases(), [0, 2]);
     assert_eq!(
         world.content().damage(),
-        [format!("{} is damaged at byte {}", NAMES[0], entry_end(&world))]
+        [format!("{} is corrupt at byte {}", NAMES[0], entry_end(&world))]
     );
     world
         .content()
@@ -401,7 +401,7 @@ fn damage_to_what_was_kept_is_told_and_the_file_kept_too() {
     assert_eq!(world.bases(), [0]);
     assert_eq!(
         world.content().damage(),
-        [format!("gracchus-journal-kept is damaged at byte {}", size / 3)]
+        [format!("gracchus-journal-kept is corrupt at byte {}", size / 3)]
     );
     world
         .content()

@@ -378,7 +378,7 @@ impl Log {
             ..
         } = plan;
         let (Some(first), Some(last)) = (placed.first(), placed.last()) else {
-            return Err(AppendError::Batch("no batch".to_owned()));
+            return Err(AppendError::Batch("no record batch to append".to_owned()));
         };
         let (first_offset, last_offset) = (first.base_offset, last.last_offset);
         let max_timestamp = placed.iter().map(|batch| batch.max_timestamp).max().unwrap_or(-1);
@@ -461,14 +461,14 @@ fn judge_all(records: &Bytes, rules: &Rules<'_>) -> Result<Vec<Judged>, AppendEr
     for batch in batches(records) {
         if rules.origin == Origin::Client && !judged.is_empty() {
             return Err(AppendError::Batch(
-                "a partition takes exactly one batch of a request".to_owned(),
+                "expected exactly one record batch per partition, got more than one".to_owned(),
             ));
         }
         judged.push(rules.judge(batch.map_err(AppendError::Corrupt)?)?);
     }
     match judged.is_empty() {
         true => Err(AppendError::Batch(
-            "a partition takes exactly one batch of a request, not none".to_owned(),
+            "expected exactly one record batch per partition, got none".to_owned(),
         )),
         false => Ok(judged),
     }

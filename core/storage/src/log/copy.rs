@@ -31,10 +31,10 @@ const AT_ONCE: u64 = 8 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum MoveError {
     /// The log. Where it has changed under a step, the next one does not fail.
-    #[error("the log: {0}")]
+    #[error("source log: {0}")]
     Source(io::Error),
     /// Its copy.
-    #[error("its copy: {0}")]
+    #[error("future replica: {0}")]
     Target(io::Error),
 }
 
@@ -154,7 +154,7 @@ impl LogCopy {
     pub fn finish(&mut self, log: &LogToCopy) -> Result<WholeCopy, MoveError> {
         while !self.step(log, AT_ONCE)?.is_caught_up {}
         let Some((active, sealed)) = log.reader.segments.split_last() else {
-            return Err(Source(io::Error::other("it has no segment")));
+            return Err(Source(io::Error::other("the log has no segments")));
         };
         self.copy_indexes(active)?;
         self.put(
@@ -335,7 +335,7 @@ fn write_checked(file: &dyn DiskFile, content: &[u8], position: u64) -> io::Resu
         true => Ok(()),
         false => Err(io::Error::new(
             io::ErrorKind::InvalidData,
-            "the disk gives back other bytes than were written: check it",
+            "data read back differs from the data written; check the disk",
         )),
     }
 }

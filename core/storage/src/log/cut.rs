@@ -47,7 +47,7 @@ impl Log {
     /// Says that everything from `offset` on will go. From now on the log names no recovery point above it, and no start.
     pub fn announce_cut(&mut self, offset: Offset) -> io::Result<AnnouncedCut> {
         if self.is_offline() {
-            return Err(io::Error::other("the log is offline since a failure of its disk"));
+            return Err(io::Error::other("the log is offline after a disk failure"));
         }
         // What a cleaner would note of the log from here on may be above its new end.
         self.end_cleaning()?;
@@ -83,7 +83,7 @@ impl Log {
     ) -> Result<(), ReadError> {
         self.take_ticket(&ticket)?;
         if ticket.offset() > self.log_start_offset() {
-            return Err(io::Error::other("the ticket leaves records in the log").into());
+            return Err(io::Error::other("a full truncation must start at the log start offset").into());
         }
         self.clear_leftovers()?;
         Ok(self.truncate_fully_and_start_at(offset, now_ms)?)
@@ -95,7 +95,7 @@ impl Log {
             self.mark_synced(unsynced);
         }
         match ticket.cut.topic_partition != *self.topic_partition() || self.durability.needs_journal() {
-            true => Err(io::Error::other("the ticket is not for this log as it is now")),
+            true => Err(io::Error::other("stale truncation request")),
             false => Ok(()),
         }
     }
@@ -104,7 +104,9 @@ impl Log {
     /// who has told nobody.
     pub fn take_back(&mut self, offset: Offset, now_ms: i64) -> Result<(), ReadError> {
         if offset < self.synced_offset() {
-            return Err(io::Error::other("what is durable is cut with a ticket only").into());
+            return Err(io::Error::other(
+                "synced records cannot be removed without a prepared truncation"
+            ).into());
         }
         self.truncate_to(offset, now_ms)
     }
@@ -125,7 +127,7 @@ impl Log {
     fn check_alone(&self) -> io::Result<()> {
         match self.durability.needs_journal() {
             true => Err(io::Error::other(
-                "a log that a journal has is cut with a ticket only",
+                "a journaled log cannot be truncated without a prepared truncation",
             )),
             false => Ok(()),
         }

@@ -19,10 +19,10 @@ pub struct RecordFault {
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
     /// The disk failed. The log is as before; whether the directory is, the caller decides by the kind (rules 107, 110).
-    #[error("the append could not be written: {0}")]
+    #[error("cannot write to the log: {0}")]
     Disk(#[from] io::Error),
     /// An earlier failure could not be undone, or a sync failed: the log takes no more writes (rule 109).
-    #[error("the log is offline since a failure of its disk")]
+    #[error("the log is offline after a disk failure")]
     Offline,
     /// Not exactly one batch of magic 2 (rule 1), or a batch that breaks a rule as a whole (rules 3, 6, 7, 8, 15).
     #[error("invalid batch: {0}")]
@@ -50,10 +50,10 @@ pub enum AppendError {
         message: String,
     },
     /// The records could not be built anew for the topic's codec.
-    #[error("the batch could not be built anew: {0}")]
+    #[error("cannot rebuild the batch: {0}")]
     Rebuild(#[from] BuildError),
     /// Above `max.message.bytes` (rule 4).
-    #[error("the batch has {size} bytes, max.message.bytes is {limit}")]
+    #[error("the batch of {size} bytes exceeds max.message.bytes ({limit})")]
     TooLarge {
         /// Its size.
         size: usize,
@@ -61,13 +61,13 @@ pub enum AppendError {
         limit: u32,
     },
     /// Above `max.message.bytes` once it is in the codec of the topic.
-    #[error("the batch has more bytes than max.message.bytes, {limit}, in the codec of the topic")]
+    #[error("the batch exceeds max.message.bytes ({limit}) after conversion to the topic's compression.type")]
     TooLargeRecoded {
         /// What is allowed.
         limit: u32,
     },
     /// Above `segment.bytes` (rule 16).
-    #[error("the batches have {size} bytes, segment.bytes is {limit}")]
+    #[error("the batches total {size} bytes, which exceeds segment.bytes ({limit})")]
     LargerThanSegment {
         /// Their size.
         size: usize,
@@ -75,7 +75,7 @@ pub enum AppendError {
         limit: u32,
     },
     /// Copies whose offsets are too far apart for one write.
-    #[error("offsets {first} to {last} do not fit into one segment: send the batches apart")]
+    #[error("offsets {first} to {last} do not fit into one segment; send the batches separately")]
     WiderThanSegment {
         /// The first of them.
         first: Offset,
@@ -83,7 +83,9 @@ pub enum AppendError {
         last: Offset,
     },
     /// Copies for a log that ends elsewhere.
-    #[error("the copies follow offset {after}, but the log ends at {log_end_offset}: go on from there")]
+    #[error(
+        "the mirrored records expect log end offset {after}, but it is {log_end_offset}; resume from there"
+    )]
     EndsElsewhere {
         /// Where it had to end.
         after: Offset,
@@ -91,10 +93,10 @@ pub enum AppendError {
         log_end_offset: Offset,
     },
     /// The log has used up the range of offsets.
-    #[error("no offsets are left after {0}")]
+    #[error("offset overflow after offset {0}")]
     OffsetsExhausted(Offset),
     /// A batch from the leader that does not follow the end of the log (rule 18).
-    #[error("offset {found} does not follow the log's end {log_end_offset}")]
+    #[error("out of order offset {found}: the log end offset is {log_end_offset}")]
     OffsetOrder {
         /// The offset of the batch.
         found: Offset,
@@ -102,7 +104,7 @@ pub enum AppendError {
         log_end_offset: Offset,
     },
     /// The batch is not the next of its producer (rules 22, 23).
-    #[error("sequence {found} of producer {producer_id} is not the expected {expected}")]
+    #[error("out of order sequence number for producer {producer_id}: expected {expected}, got {found}")]
     OutOfOrderSequence {
         /// The producer.
         producer_id: ProducerId,
@@ -112,7 +114,7 @@ pub enum AppendError {
         expected: i32,
     },
     /// An epoch below the newest of its producer (rule 24).
-    #[error("epoch {found} of producer {producer_id} is older than {newest}")]
+    #[error("epoch {found} of producer {producer_id} is older than the current epoch {newest}")]
     ProducerFenced {
         /// The producer.
         producer_id: ProducerId,
@@ -122,10 +124,10 @@ pub enum AppendError {
         newest: ProducerEpoch,
     },
     /// A batch outside a transaction while its producer has one open (rule 26).
-    #[error("producer {0} has a transaction open, the batch does not belong to one")]
+    #[error("producer {0} has an ongoing transaction, but the batch is not transactional")]
     TransactionOpen(ProducerId),
     /// A marker of an older coordinator (rule 28).
-    #[error("coordinator epoch {found} is older than {newest}")]
+    #[error("coordinator epoch {found} is older than the current epoch {newest}")]
     CoordinatorFenced {
         /// The epoch of the marker.
         found: i32,
@@ -133,7 +135,7 @@ pub enum AppendError {
         newest: i32,
     },
     /// Records of an epoch below the log's newest.
-    #[error("leader epoch {found} is older than {newest}")]
+    #[error("leader epoch {found} is older than the latest epoch {newest}")]
     LeaderEpoch {
         /// The epoch of the append.
         found: LeaderEpoch,
@@ -218,10 +220,13 @@ impl From<RecordError> for AppendError {
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The disk failed.
-    #[error("the log could not be read: {0}")]
+    #[error("cannot read the log: {0}")]
     Disk(#[from] io::Error),
     /// Before the log's start or after its end.
-    #[error("offset {offset} is not in the log, which holds {log_start_offset} up to {log_end_offset}")]
+    #[error(
+        "offset {offset} is out of range: log start offset {log_start_offset}, log end offset \
+         {log_end_offset}"
+    )]
     OutOfRange {
         /// The offset asked for.
         offset: Offset,
@@ -241,7 +246,7 @@ pub enum ReadError {
         error: BatchError,
     },
     /// A batch has offsets that the next one has too, or that lie beyond its segment.
-    #[error("the log is corrupt in segment {segment} at byte {position}: offsets do not rise")]
+    #[error("the log is corrupt in segment {segment} at byte {position}: offsets are not increasing")]
     Misplaced {
         /// The base offset of the segment.
         segment: Offset,
@@ -249,7 +254,7 @@ pub enum ReadError {
         position: u64,
     },
     /// The disk does not deliver a segment to the cleaner or to retention.
-    #[error("segment {segment} cannot be read: {error}")]
+    #[error("cannot read segment {segment}: {error}")]
     Unreadable {
         /// The base offset of the segment.
         segment: Offset,
@@ -257,10 +262,10 @@ pub enum ReadError {
         error: io::Error,
     },
     /// A batch whose records cannot be read, in a look-up by time.
-    #[error("the batch at offset {0} cannot be read: {1}")]
+    #[error("cannot read the batch at offset {0}: {1}")]
     CorruptRecords(Offset, RecordError),
     /// Records were aborted, and would be taken for committed: the index of the segment with their marker was lost.
-    #[error("the transaction that is aborted at offset {marker} is missing in {:020}.txnindex", segment.0)]
+    #[error("the transaction aborted at offset {marker} is missing from {:020}.txnindex", segment.0)]
     UnlistedAbort {
         /// The base offset of the segment.
         segment: Offset,
@@ -269,8 +274,9 @@ pub enum ReadError {
     },
     /// What compaction was putting in the place of segments that are still there is damaged.
     #[error(
-        "{:020}.log.swap is damaged at byte {position}: {error}; check the disk, then remove the files that end in .swap, \
-         at the risk that segments behind this one are gone already, or this folder where other brokers have the partition",
+        "{:020}.log.swap is corrupt at byte {position}: {error}; check the disk, then delete the *.swap \
+         files (later segments may already be lost) or, if another broker has a replica, this partition \
+         directory",
         segment.0
     )]
     BrokenSwap {
@@ -325,7 +331,7 @@ pub enum OpenError {
         error: io::Error,
     },
     /// Another process uses the directory (rule 104).
-    #[error("{path} is in use by another broker; stop that one first, or name another directory in log.dirs")]
+    #[error("{path} is in use by another broker; stop that broker, or set log.dirs to another directory")]
     Locked {
         /// The directory.
         path: String,
@@ -344,7 +350,7 @@ pub enum OpenError {
 pub fn full_disk_remedy(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
-            "; make room on that disk and start again: nothing is lost by that"
+            "; free up disk space and restart; no data is lost"
         }
         _ => "",
     }
@@ -385,8 +391,8 @@ mod tests {
         };
         assert!(
             told(io::ErrorKind::StorageFull)
-                .ends_with("; make room on that disk and start again: nothing is lost by that")
+                .ends_with("; free up disk space and restart; no data is lost")
         );
-        assert!(!told(io::ErrorKind::PermissionDenied).contains("room"));
+        assert!(!told(io::ErrorKind::PermissionDenied).contains("disk space"));
     }
 }

@@ -32,14 +32,16 @@ impl Log {
             let (base_offset, row) = row?;
             let end = self.log_end_offset();
             if base_offset > end {
-                report.journal_fault = Some(format!("it goes on at {base_offset}, behind the end at {end}"));
+                report.journal_fault = Some(format!(
+                    "the journal continues at offset {base_offset}, past the log end offset {end}"
+                ));
                 break;
             }
             match self.replay_row(&row, &mut known, now_ms) {
                 Ok(bytes) => report.replayed_bytes += bytes,
                 Err(AppendError::Disk(error)) => return Err(error.into()),
                 Err(error) => {
-                    report.journal_fault = Some(format!("it does not fit the log: {error}"));
+                    report.journal_fault = Some(format!("the journal does not match the log: {error}"));
                     break;
                 }
             }
@@ -106,7 +108,10 @@ impl Log {
         let end = self.log_end_offset();
         if offset > end {
             report.fault(|| {
-                format!("it begins at {offset} by its checkpoint: records up to {end} are removed")
+                format!(
+                    "the checkpointed log start offset {offset} is past the log end offset {end}; deleted \
+                     all records"
+                )
             });
             self.truncate_fully_and_start_at(offset, now_ms)?;
         }

@@ -74,17 +74,20 @@ fn check_header(batch: &Batch, next: Offset) -> Result<(), String> {
     let (base, attributes) = (header.base_offset, header.attributes);
     let (count, span) = (header.record_count, i64::from(header.last_offset_delta) + 1);
     if base < next {
-        Err(format!("a copy at offset {base}, where {next} is the least"))
+        Err(format!("mirrored batch at offset {base}, expected at least {next}"))
     } else if span < 1 || !(0..=span).contains(&i64::from(count)) {
-        Err(format!("{count} records in {span} offsets"))
+        Err(format!("invalid record count {count} for a range of {span} offsets"))
     } else if base.0 > OFFSET_MAX - span {
-        Err(format!("a copy at offset {base}, where {OFFSET_MAX} is the most"))
+        Err(format!("mirrored batch at offset {base} exceeds the maximum offset {OFFSET_MAX}"))
     } else if attributes.unknown_bits() != 0 {
-        Err("attribute bits that have no meaning are set".to_owned())
+        Err("unknown attribute bits are set".to_owned())
     } else if header.producer_id != Producer::NONE.id {
-        Err("a copy has no producer id".to_owned())
+        Err("a mirrored batch must not have a producer id".to_owned())
     } else if (attributes.is_transactional() || attributes.is_control()) && !is_commit(batch) {
-        Err("a copy is in no transaction, and no control batch but a commit marker".to_owned())
+        Err(
+            "a mirrored batch must not be transactional or a control batch, except for a commit marker"
+                .to_owned(),
+        )
     } else {
         Ok(())
     }
@@ -115,7 +118,7 @@ fn check_records(batch: &Batch, config: &LogConfig) -> Result<usize, AppendError
                 before = delta;
                 return None;
             }
-            Ok(_) => format!("offset delta {delta} of record {index}"),
+            Ok(_) => format!("invalid offset delta {delta} of record {index}"),
             Err(error) => error.to_string(),
         };
         Some(RecordFault { index, message })

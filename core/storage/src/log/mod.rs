@@ -286,7 +286,7 @@ impl Log {
     /// The same in steps, so that one sync can serve many logs.
     pub fn begin_close(mut self) -> io::Result<ClosingLog> {
         if self.state == WriteState::Offline {
-            return Err(io::Error::other("the log is offline since a failure of its disk"));
+            return Err(io::Error::other("the log is offline after a disk failure"));
         }
         self.end_cleaning()?;
         self.gate.shut_for_good();
@@ -343,7 +343,7 @@ impl ClosingLog {
     pub fn finish(mut self) -> io::Result<()> {
         self.log.mark_synced(&self.unsynced);
         if self.log.dirty().is_some() {
-            let what = "no room for the files beside the segments";
+            let what = "not enough disk space for the log's index and checkpoint files";
             return Err(io::Error::new(io::ErrorKind::StorageFull, what));
         }
         if let Some(point) = self.log.staged_resume_point() {

@@ -120,7 +120,8 @@ impl Log {
             return Err(OpenError::Content {
                 path: dir.display().to_string(),
                 what: format!(
-                    "cannot create a log here, {name} holds data; restart the node to open it, or move the directory away"
+                    "cannot create a log here, {name} contains data; restart the node to load it, or move \
+                     the directory away"
                 ),
             });
         }

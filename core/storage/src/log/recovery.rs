@@ -298,7 +298,7 @@ impl Opening {
         let Some(end) = end else {
             let base = newest.base_offset();
             self.report
-                .fault(|| format!("segment {base} is not as a clean end leaves it"));
+                .fault(|| format!("segment {base} needs recovery despite a clean shutdown"));
             return self.recover(Offset(base.0.saturating_add(1)));
         };
         self.log_end_offset = end;
@@ -327,7 +327,7 @@ impl Opening {
                 Ok(_) => self
                     .report
                     .missing
-                    .push(format!("the segment at {base} does not reach the one at {next}")),
+                    .push(format!("gap between segments {base} and {next}")),
                 // Who reads there finds the same, and has the whole directory put out of use.
                 Err(ReadError::Disk(error)) => return Err(error.into()),
                 Err(error) => self.report.missing.push(error.to_string()),
@@ -351,7 +351,7 @@ impl Opening {
             && !self.may_have_gaps(base)
         {
             self.report.missing.push(format!(
-                "the log began at {start}, and its first segment at {base}"
+                "the log start offset was {start}, but the first segment starts at offset {base}"
             ));
         }
     }
@@ -455,7 +455,9 @@ impl Opening {
         let joined = if has_gaps { next >= end } else { next == end } || segment.leaps_to(next);
         if !joined {
             self.report.fault(|| {
-                format!("the segment at {next} does not join the one before it, which ends at {end}")
+                format!(
+                    "segment {next} is not contiguous with the previous segment, which ends at offset {end}"
+                )
             });
         }
         self.report.truncated_bytes > 0 || !joined
@@ -545,7 +547,10 @@ impl Opening {
             if log_start_offset > self.log_end_offset && self.log_end_offset > base {
                 let end = self.log_end_offset;
                 self.report.fault(|| {
-                    format!("it begins at {log_start_offset} by its checkpoint: records {base} to {end} are removed")
+                    format!(
+                        "the checkpointed log start offset {log_start_offset} is past the log end offset; \
+                         deleted offsets {base} to {end}"
+                    )
                 });
             }
             log_start_offset = checkpoint.log_start_offset.max(self.log_end_offset);

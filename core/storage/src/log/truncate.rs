@@ -195,7 +195,7 @@ impl Log {
             // Going on would leave a gap that nobody knows of. A start sees what the log lacks, and tells the controller.
             let (file, offset) = (segment.files().log(), recovered.next_offset);
             let what = format!(
-                "{} is damaged at offset {offset}: {fault}; check the disk, and restart",
+                "{} is corrupt at offset {offset}: {fault}; check the disk, and restart",
                 file.display()
             );
             return Err(io::Error::new(io::ErrorKind::InvalidData, what).into());

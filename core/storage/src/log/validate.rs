@@ -51,7 +51,7 @@ impl Rules<'_> {
         let client = self.origin == Origin::Client;
         if client && batch.header().base_offset.0 != 0 {
             return Err(AppendError::Batch(format!(
-                "base offset {} of a new batch",
+                "base offset must be 0, got {}",
                 batch.header().base_offset
             )));
         }
@@ -105,24 +105,24 @@ impl Rules<'_> {
         let refused = |what: &str| Err(AppendError::Batch(what.to_owned()));
         let attributes = header.attributes;
         if attributes.unknown_bits() != 0 {
-            return refused("attribute bits that have no meaning are set");
+            return refused("unknown attribute bits are set");
         }
         if self.origin == Origin::Client {
             if attributes.is_control() {
-                return refused("clients may not write control batches");
+                return refused("clients cannot write control batches");
             }
             if attributes.has_delete_horizon() {
-                return refused("clients may not set a delete horizon");
+                return refused("clients cannot set a delete horizon");
             }
             if header.has_producer() && header.base_sequence < 0 {
-                return refused("a producer id without a sequence number");
+                return refused("the batch has a producer id but no sequence number");
             }
             if header.producer_id.0 < -1 || (header.has_producer() && header.producer_epoch.0 < 0) {
-                return refused("a producer id or epoch below zero");
+                return refused("negative producer id or epoch");
             }
         }
         if attributes.is_transactional() && !header.has_producer() {
-            return refused("a transactional batch without a producer id");
+            return refused("a transactional batch requires a producer id");
         }
         Ok(())
     }
@@ -140,7 +140,7 @@ impl Rules<'_> {
             return Ok(());
         }
         Err(AppendError::Batch(format!(
-            "{count} records, where at most {room} fit into {stored} bytes"
+            "record count {count} is too large: at most {room} records fit into {stored} bytes"
         )))
     }
 
@@ -230,14 +230,14 @@ impl Rules<'_> {
     ) -> Option<()> {
         let mut enough = None;
         if record.offset_delta != index {
-            let message = format!("offset delta {} of record {index}", record.offset_delta);
+            let message = format!("invalid offset delta {} of record {index}", record.offset_delta);
             enough = refused.record(index, message);
         } else if record.attributes != 0 {
-            enough = refused.record(index, "attribute bits that have no meaning are set".to_owned());
+            enough = refused.record(index, "unknown attribute bits are set".to_owned());
         } else if self.config.cleanup.compact && !record.has_key {
             enough = refused.record(
                 index,
-                "a compacted topic takes no record without a key".to_owned(),
+                "a compacted topic cannot accept a record without a key".to_owned(),
             );
         }
         let (oldest, newest) = self.allowed_times();
@@ -245,7 +245,10 @@ impl Rules<'_> {
             Some(timestamp) if timestamp == -1 || (oldest..=newest).contains(&timestamp) => enough,
             Some(timestamp) => refused.timestamp(
                 index,
-                format!("timestamp {timestamp} is not within {oldest} and {newest}, as the topic demands"),
+                format!(
+                    "timestamp {timestamp} is out of range: the topic allows {oldest} to {newest} \
+                     (message.timestamp.before.max.ms, message.timestamp.after.max.ms)"
+                ),
             ),
             None => refused.timestamp(
                 index,
@@ -282,14 +285,16 @@ impl Rules<'_> {
         };
         if self.origin == Origin::Client && header.attributes.timestamp_type() == TimestampType::LogAppendTime
         {
-            return refused("only the broker sets LogAppendTime, and this topic has CreateTime");
+            return refused(
+                "producers cannot set the timestamp type to LogAppendTime; this topic uses CreateTime"
+            );
         }
         let claimed = header.max_timestamp;
         match walked {
             Some(walked) if walked.max_timestamp == claimed => Ok((NewTimestamps::Keep, claimed)),
             Some(walked) => Ok((NewTimestamps::Max(walked.max_timestamp), walked.max_timestamp)),
             None if self.origin == Origin::Client && claimed > self.allowed_times().1 => {
-                refused("the largest timestamp is later than the topic allows")
+                refused("the batch's max timestamp is too far in the future (message.timestamp.after.max.ms)")
             }
             None => Ok((NewTimestamps::Keep, claimed)),
         }

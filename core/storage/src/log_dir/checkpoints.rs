@@ -76,19 +76,19 @@ impl CheckpointFiles {
         CheckpointFiles {
             recovery_points: CheckpointFile::new(
                 "recovery-point-offset-checkpoint",
-                "everything it covers is read again",
+                "recovering its logs from the start",
             ),
             log_starts: CheckpointFile::new(
                 "log-start-offset-checkpoint",
-                "records that were deleted may be back where a segment has others too",
+                "deleted records may reappear in partly deleted segments",
             ),
             high_watermarks: CheckpointFile::new(
                 "replication-offset-checkpoint",
-                "what was committed is not known, and partitions go by the ends of their logs",
+                "the high watermarks are unknown; partitions fall back to their log end offsets",
             ),
             compacted: CheckpointFile::new(
                 "cleaner-offset-checkpoint",
-                "how far logs were compacted is not known",
+                "compaction progress is unknown",
             ),
         }
     }
@@ -204,7 +204,7 @@ impl LogDir {
                 // A folder would be in the way of the next one that is written.
                 let aside = aside(&*self.disk, &self.path, file.name)?;
                 self.disk.rename(path, &aside)?;
-                return Ok(Err(format!("{error}; kept as {}", aside.display())));
+                return Ok(Err(format!("{error}; renamed to {}", aside.display())));
             }
             content => content?,
         };
@@ -212,7 +212,7 @@ impl LogDir {
             return Ok(Ok(None));
         };
         if content.is_empty() && self.is_filled(file)? {
-            return Ok(Err("it is empty although there are partitions".to_owned()));
+            return Ok(Err("the file is empty, but the log directory has partitions".to_owned()));
         }
         Ok(parse_offsets(&content)
             .map(Some)
@@ -350,7 +350,7 @@ impl LogDir {
         if let Some(unsynced) = &cut.unsynced {
             unsynced.sync()?;
             if !unsynced.is_whole() {
-                let what = "no room for the files beside the segments";
+                let what = "not enough disk space for the log's index and checkpoint files";
                 return Err(io::Error::new(io::ErrorKind::StorageFull, what));
             }
         }

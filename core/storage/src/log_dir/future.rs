@@ -158,7 +158,7 @@ impl<'a> Switch<'a> {
 
     fn declare_whole(&self, new: &Path, stray: &str) -> io::Result<()> {
         if self.target.disk.exists(new)? {
-            let what = format!("{} is in the way: remove it if nobody needs it", new.display());
+            let what = format!("{} already exists; delete it if it is not needed", new.display());
             return Err(io::Error::new(io::ErrorKind::AlreadyExists, what));
         }
         (self.target.disk).replace(&self.future.path.join(NOTE), stray.as_bytes())

@@ -78,7 +78,7 @@ impl MetaProperties {
                 MetaPropertiesError::Value {
                     key: "node.id",
                     value: node_id,
-                    expected: "a number from 0 on",
+                    expected: "a non-negative integer",
                 },
             )?,
             directory_id: directory_id.transpose()?,
@@ -155,7 +155,7 @@ mod tests {
         assert_eq!(error("version=1\nnode.id=1"), "`cluster.id` is missing");
         assert_eq!(
             error("version=1\ncluster.id=c\nnode.id=-1"),
-            "`node.id` is `-1`, expected a number from 0 on"
+            "`node.id` is `-1`, expected a non-negative integer"
         );
         assert!(error("version=1\ncluster.id=c\nnode.id=1\ndirectory.id=x").contains("22 characters"));
         assert!(error("version=\\uZZZZ").contains("not a Java properties file"));

@@ -23,13 +23,13 @@ const COVERED_FROM: usize = 6;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SnapshotError {
     /// The file ends before its version and checksum do.
-    #[error("{0} bytes are no producer snapshot")]
+    #[error("producer snapshot is too short: {0} bytes")]
     Short(usize),
     /// A version that is not known here.
-    #[error("version {0} of a producer snapshot is not known, only {VERSION}")]
+    #[error("unsupported producer snapshot version {0}; expected {VERSION}")]
     Version(i16),
     /// The checksum does not match.
-    #[error("checksum {computed:#010x} of the producer snapshot differs from {stored:#010x} in it")]
+    #[error("producer snapshot checksum mismatch: stored {stored:#010x}, computed {computed:#010x}")]
     Checksum {
         /// The one in the file.
         stored: u32,

@@ -125,7 +125,7 @@ impl Check {
             positions: position..position,
             offsets: offset..offset,
             fault: if self.window.is_missing() {
-                "the file is gone".to_owned()
+                "the file is missing".to_owned()
             } else {
                 fault
             },
@@ -147,7 +147,7 @@ impl Check {
         let may_have_gap = self.sealed.config.cleanup.compact || self.sealed.offsets().start < compacted_upto;
         if reached < end && !may_have_gap && !self.sealed.segment.leaps_to(end) {
             self.open_hole(format!(
-                "it ends at offset {reached}, and the next segment begins at {end}"
+                "the segment ends at offset {reached}, but the next one starts at {end}"
             ));
         }
         self.close_hole(self.length, end);

@@ -21,19 +21,19 @@ pub enum Likeness {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unfit {
     /// They are not sound.
-    #[error("its copy is damaged too: {0}")]
+    #[error("its replica is also corrupt: {0}")]
     Damaged(#[from] BatchError),
     /// They are of another history.
-    #[error("its copy is another one: {0}")]
+    #[error("its replica has diverged: {0}")]
     Different(String),
     /// Some are missing.
-    #[error("it does not have all of these records")]
+    #[error("its replica is missing some of these records")]
     Incomplete,
     /// It has records that compaction has removed here, perhaps along with their tombstones.
-    #[error("its copy is compacted less far, and could bring deleted records back")]
+    #[error("its replica is less compacted and could restore deleted records")]
     LessCompacted,
     /// It may have dropped tombstones for records that are still here.
-    #[error("its copy is compacted further, and may lack tombstones that are older than delete.retention.ms")]
+    #[error("its replica is more compacted and may be missing tombstones older than delete.retention.ms")]
     MoreCompacted,
 }
 
@@ -158,7 +158,7 @@ impl Filling {
                 (true, _) => Err(Unfit::Incomplete),
                 (false, true) => Ok(Likeness::Same),
                 (false, false) => Err(Unfit::Different(format!(
-                    "it has {} bytes for {room}",
+                    "{} bytes, expected {room}",
                     self.bytes
                 ))),
             };

@@ -71,7 +71,8 @@ impl SealedSegment {
         let (first, last) = (entry.base_offset, entry.last_offset);
         if first < offsets.start || last >= offsets.end {
             return Some(format!(
-                "a batch has offsets {first} to {last}, where those from {} and below {} belong",
+                "a batch has offsets {first} to {last}, outside the expected range from {} up to {} \
+                 (exclusive)",
                 offsets.start, offsets.end
             ));
         }
@@ -79,7 +80,10 @@ impl SealedSegment {
         let expected = self.epochs.epoch_of(first)?;
         // Batches that were converted from older formats have none.
         (found != expected && found != model::LeaderEpoch::NONE).then(|| {
-            format!("the batch at offset {first} has leader epoch {found}, leader-epoch-checkpoint says {expected}")
+            format!(
+                "the batch at offset {first} has leader epoch {found}, but leader-epoch-checkpoint has \
+                 {expected}"
+            )
         })
     }
 }

@@ -22,16 +22,16 @@ use crate::segment::{CLEANED, FileKind, can_hold, encode_transactions, remove_un
 #[derive(Debug, thiserror::Error)]
 pub enum RepairError {
     /// The log was cut, closed or deleted, or old segments have left it.
-    #[error("the log has changed meanwhile")]
+    #[error("the log changed during the repair")]
     Overtaken,
     /// The findings no longer hold: the segment has to be checked again.
     #[error("the file has changed since it was checked")]
     Outdated,
     /// Several whole segments are missing.
-    #[error("more is missing than one segment can hold")]
+    #[error("the missing records exceed the size of one segment")]
     TooLarge,
     /// What the peer has sent.
-    #[error("what the other broker sent is not taken: {0}")]
+    #[error("cannot use the records from the other broker: {0}")]
     Peer(#[from] Unfit),
     /// The disk.
     #[error(transparent)]

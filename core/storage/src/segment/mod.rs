@@ -319,7 +319,7 @@ impl Segment {
         let mut state = self.write();
         let state = &mut *state;
         let Some(active) = &mut state.active else {
-            return Err(io::Error::other("the segment is sealed"));
+            return Err(io::Error::other("the segment is not the active segment"));
         };
         for batch in batches {
             active.indexes.take(batch, interval);
@@ -477,7 +477,7 @@ impl Segment {
             entry.last_offset
         };
         if first < next_offset || relative(self.files.base_offset, entry.last_offset).is_none() {
-            return Ok(Some(format!("offset {first} does not follow {next_offset}")));
+            return Ok(Some(format!("out of order offset {first}: the next offset is {next_offset}")));
         }
         match how.checksums {
             Checksums::Verified => Ok(verify(file, entry)?.err().map(|error| error.to_string())),

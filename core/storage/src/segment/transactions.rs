@@ -16,13 +16,13 @@ const ENTRY_SIZE: usize = 34;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TransactionIndexError {
     /// A version that is not known here.
-    #[error("version {0} of an aborted transaction is not known, only {VERSION}")]
+    #[error("unsupported transaction index version {0}; expected {VERSION}")]
     Version(i16),
     /// The size is not a number of entries.
-    #[error("{0} bytes are not a number of entries of {ENTRY_SIZE}")]
+    #[error("transaction index size of {0} bytes is not a multiple of {ENTRY_SIZE}")]
     Size(usize),
     /// Offsets that cannot be, or entries out of order.
-    #[error("entry {0} does not make sense")]
+    #[error("invalid transaction index entry {0}")]
     Entry(usize),
 }
 

@@ -19,7 +19,7 @@ pub enum BuildError {
     #[error("a batch needs at least one record")]
     Empty,
     /// Offsets rise, by less than 2^31 within a batch.
-    #[error("offset {offset} does not follow in a batch that begins at {base}")]
+    #[error("offset {offset} is out of order or out of range for a batch with base offset {base}")]
     Offset {
         /// The offset that does not fit.
         offset: Offset,
@@ -27,10 +27,10 @@ pub enum BuildError {
         base: Offset,
     },
     /// A length that its field cannot hold.
-    #[error("a batch cannot hold {0} bytes")]
+    #[error("batch of {0} bytes is too large")]
     TooLarge(usize),
     /// Timestamps of one batch that lie too far apart.
-    #[error("timestamp {timestamp} is out of reach of the batch's first, {base}")]
+    #[error("timestamp {timestamp} is too far from the batch's base timestamp {base}")]
     Timestamp {
         /// The timestamp that does not fit.
         timestamp: i64,

@@ -25,7 +25,7 @@ const DELETE_HORIZON_BIT: i16 = 0x40;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchError {
     /// Fewer bytes than the entry says it has; at the end of a fetch response or of a torn log this is usual.
-    #[error("the batch is cut off: {needed} bytes are needed, {available} are there")]
+    #[error("truncated batch: expected {needed} bytes, got {available}")]
     Truncated {
         /// The bytes it should have.
         needed: usize,
@@ -33,13 +33,13 @@ pub enum BatchError {
         available: usize,
     },
     /// The length field is below what the smallest entry of its magic takes.
-    #[error("batch length {0} is below the smallest possible")]
+    #[error("batch length {0} is below the minimum")]
     LengthTooSmall(i32),
     /// A magic that does not exist, or one that is not allowed here.
-    #[error("magic {0} is not a record format that is served here")]
+    #[error("unsupported record format (magic {0})")]
     Magic(i8),
     /// The checksum does not match the bytes.
-    #[error("checksum {computed:#010x} of the batch differs from {stored:#010x} in its header")]
+    #[error("batch checksum mismatch: stored {stored:#010x}, computed {computed:#010x}")]
     Checksum {
         /// The one in the header.
         stored: u32,
@@ -47,7 +47,7 @@ pub enum BatchError {
         computed: u32,
     },
     /// The count of records and the span of offsets do not agree, or the count is negative (rule 6).
-    #[error("batch of {count} records spans an offset delta of {last_offset_delta}")]
+    #[error("record count {count} is inconsistent with last offset delta {last_offset_delta}")]
     Count {
         /// The number of records by the header.
         count: i32,

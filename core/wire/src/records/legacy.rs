@@ -149,7 +149,7 @@ impl Message {
             }
             std::mem::take(&mut builder).build()
         };
-        let unfit = RecordError::Legacy("records that no batch can hold");
+        let unfit = RecordError::Legacy("the messages cannot be converted to a record batch");
         let bytes = build().map_err(|_| unfit.clone())?;
         Batch::parse(&bytes).map_err(|_| unfit)
     }
@@ -158,25 +158,25 @@ impl Message {
         let value = self
             .value
             .as_ref()
-            .ok_or(RecordError::Legacy("a wrapper without a value"))?;
+            .ok_or(RecordError::Legacy("wrapper message has no value"))?;
         // A wrapper is one record to its log, and read as one.
         let mut rest = decompress_legacy(codec, self.magic, value, limit.record)?;
         let mut records = Vec::new();
         while !rest.is_empty() {
             let message =
-                Message::parse(&rest).map_err(|_| RecordError::Legacy("a broken message in a wrapper"))?;
+                Message::parse(&rest).map_err(|_| RecordError::Legacy("corrupt inner message"))?;
             rest = rest.slice(message.bytes.len()..);
             if message.magic != self.magic {
-                return Err(RecordError::Legacy("a message of another magic than its wrapper"));
+                return Err(RecordError::Legacy("inner message magic does not match the wrapper's"));
             }
             if message.codec()? != Codec::None {
-                return Err(RecordError::Legacy("a wrapper inside a wrapper"));
+                return Err(RecordError::Legacy("nested compressed message"));
             }
             records.push(message.as_record());
         }
         let last = records
             .last()
-            .ok_or(RecordError::Legacy("a wrapper without messages"))?
+            .ok_or(RecordError::Legacy("wrapper message has no inner messages"))?
             .offset;
         if self.magic == 1 {
             let shift = self

@@ -22,7 +22,7 @@ pub enum RecordError {
     #[error(transparent)]
     Codec(#[from] CodecError),
     /// The records end before the count in the header says so.
-    #[error("record {index} of {count} is cut off")]
+    #[error("record {index} of {count} is truncated")]
     Truncated {
         /// The place of the record in its batch, from 0.
         index: i32,
@@ -38,7 +38,7 @@ pub enum RecordError {
         what: &'static str,
     },
     /// A compressed record that has more bytes, or says so, than are allowed (bad input, row 30).
-    #[error("record {index} has {size} bytes by its own account, where at most {limit} are allowed")]
+    #[error("record {index} declares {size} bytes, which exceeds the limit of {limit}")]
     TooLarge {
         /// The place of the record in its batch, from 0.
         index: i32,
@@ -48,7 +48,7 @@ pub enum RecordError {
         limit: usize,
     },
     /// A batch with more records and headers than it may cost to look at.
-    #[error("record {index} is past what one batch may have of compressed records and headers")]
+    #[error("record {index} exceeds the limit on compressed records and headers per batch")]
     TooMany {
         /// The place of the record in its batch, from 0.
         index: i32,
@@ -66,7 +66,7 @@ pub enum RecordError {
         index: i32,
     },
     /// Bytes after the last record (rule 15).
-    #[error("{0} bytes follow the last record")]
+    #[error("{0} trailing bytes after the last record")]
     TrailingBytes(usize),
     /// An old message that does not fit its frame, or a wrapper with wrong contents.
     #[error("message set is malformed: {0}")]

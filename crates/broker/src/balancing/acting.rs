@@ -80,7 +80,7 @@ fn check(code: i16, message: Option<&str>) -> Result<(), String> {
             );
         }
         Some(error) => error.name().to_owned(),
-        None => format!("error {code}"),
+        None => format!("error code {code}"),
     };
     Err(match message.filter(|message| !message.is_empty()) {
         Some(message) => format!("{name}: {message}"),

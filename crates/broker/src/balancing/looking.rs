@@ -98,11 +98,11 @@ async fn ask_all(
         match ask_broker::<DescribeLogDirs>(node, broker.id, Lane::Balancing, PATIENCE, build).await {
             Ok(answer) if answer.error_code == 0 => answers.push((broker.id, answer)),
             Ok(answer) => tracing::debug!(
-                "broker {} tells of no disks: error {}",
+                "DescribeLogDirs request to broker {} failed: error code {}",
                 broker.id,
                 answer.error_code
             ),
-            Err(error) => tracing::debug!("broker {} tells of no disks: {error}", broker.id),
+            Err(error) => tracing::debug!("DescribeLogDirs request to broker {} failed: {error}", broker.id),
         }
     }
     answers

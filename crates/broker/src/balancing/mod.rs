@@ -53,8 +53,8 @@ impl Balancing {
         let thread = thread.spawn(move || {
             if catch_unwind(AssertUnwindSafe(work)).is_err() {
                 tracing::error!(
-                    "nothing is balanced or drained until this broker starts anew: the balancer panicked; this is a bug, \
-                     please report it"
+                    "the balancer panicked; balancing and draining are disabled until this broker restarts; \
+                     this is a bug, please report it"
                 );
             }
         })?;

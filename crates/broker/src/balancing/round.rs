@@ -121,7 +121,7 @@ impl Rounds {
         }
         let outcome = self.round(image, &settings).await;
         let next = outcome.unwrap_or_else(|why| {
-            self.say_trouble(format!("cannot act, and tries again: {why}"));
+            self.say_trouble(format!("failed and will retry: {why}"));
             Next::Failed
         });
         self.is_working = matches!(next, Next::Working | Next::Failed);
@@ -279,7 +279,7 @@ impl Rounds {
         let since = lasting.map_or(self.measured, |(since, ..)| since);
         self.by_hand.found = by_hand;
         if self.by_hand.found.is_none() && since.elapsed() >= Duration::from_millis(settings.delay_ms) {
-            tracing::info!("the balancer begins: {how}; `gracchus cluster balance --stop` stops it");
+            tracing::info!("the balancer started: {how}; stop it with `gracchus cluster balance --stop`");
             self.evens = true;
         } else {
             self.uneven = Some((since, image.cluster.clone(), how));
@@ -293,8 +293,8 @@ impl Rounds {
         };
         acting::set_for_cluster(&self.node, BALANCER_ENABLE, "false").await?;
         tracing::warn!(
-            "the balancer stops itself: {how}, but somebody else has placed replicas, such as those of {partition}; \
-             `gracchus cluster balance --resume` starts it again"
+            "the balancer stopped to preserve manual replica assignments (such as {partition}), although \
+             {how}; resume it with `gracchus cluster balance --resume`"
         );
         (self.uneven, self.by_hand.found) = (None, None);
         Ok(())
@@ -351,7 +351,7 @@ impl Rounds {
             acting::set_for_cluster(&self.node, BALANCER_REQUESTED, "").await?;
         }
         let steps = std::mem::take(&mut self.steps_made);
-        tracing::info!("the cluster is as even as the balancer can make it, after {steps} steps");
+        tracing::info!("the balancer finished: no further improvement is possible; steps executed: {steps}");
         (self.evens, self.uneven) = (false, None);
         Ok(())
     }
@@ -370,11 +370,12 @@ impl Rounds {
             self.set_slow(&slow).await?;
             let (id, own_ms, peers_ms) = (verdict.broker, verdict.own_us / 1000, verdict.peers_us / 1000);
             let then = match settings.is_enabled {
-                true => "it gives its leaderships away until that is over",
-                false => "it goes on leading, since the balancer is stopped",
+                true => "moving its partition leadership to other brokers until it recovers",
+                false => "it keeps its partition leadership because the balancer is stopped",
             };
             tracing::warn!(
-                "the disk of broker {id} is slow: a sync takes {own_ms} ms, at its peers {peers_ms} ms; {then}"
+                "slow disk on broker {id}: fsync takes {own_ms} ms, against {peers_ms} ms on other brokers; \
+                 {then}"
             );
         }
         Ok(())
@@ -404,19 +405,20 @@ impl Rounds {
         self.node.metrics.balancing.under_way(moves, blocked);
         let refused = self.refused.values().next().map(|(_, why)| why.clone());
         if let Some(why) = refused {
-            self.say_trouble(format!("was refused a step, and tries again: {why}"));
+            self.say_trouble(format!("will retry a rejected step: {why}"));
         } else if let Some(first) = plan.blocked.first() {
             self.say_trouble(format!(
-                "cannot move {blocked} replicas that have to leave, such as {} of broker {}: {}",
+                "cannot reassign {blocked} replica(s) that must leave their broker, such as {} on broker {}: \
+                 {}",
                 first.partition, first.broker, first.obstacle
             ));
         } else if let Some(wait) = waits {
-            self.say_trouble(format!("waits: {wait}"));
+            self.say_trouble(format!("is waiting: {wait}"));
         } else if is_busy {
             self.node
                 .metrics
                 .balancing
-                .say(format!("is at work; replicas on their way: {moves}"));
+                .say(format!("is running: {moves} reassignment(s) in progress"));
         } else {
             self.trouble = None;
             self.say_idle(settings);
@@ -425,17 +427,17 @@ impl Rounds {
 
     fn say_idle(&self, settings: &Settings) {
         if let Some(id) = self.of_kafka {
-            let words = format!("does only what it is asked for, since broker {id} is Apache Kafka's");
+            let words = format!("runs only on request because broker {id} runs Apache Kafka");
             self.node.metrics.balancing.say(words);
             return;
         }
         self.node.metrics.balancing.say(match &self.uneven {
             _ if !settings.is_enabled => {
-                "is stopped; `gracchus cluster balance --resume` starts it".to_owned()
+                "is stopped; resume it with `gracchus cluster balance --resume`".to_owned()
             }
             Some((since, _, how)) => {
                 let left = Duration::from_millis(settings.delay_ms).saturating_sub(since.elapsed());
-                format!("begins in {} s if the cluster stays calm: {how}", left.as_secs())
+                format!("starts in {} s if the cluster stays stable: {how}", left.as_secs())
             }
             None => "has nothing to do".to_owned(),
         });

@@ -20,7 +20,7 @@ pub struct AnswerBudget {
 
 /// The answer has no room for more.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the answer would take more than one may: ask for less at a time")]
+#[error("the response would exceed the size limit; request fewer items at a time")]
 pub struct AnswerFull;
 
 impl AnswerFull {

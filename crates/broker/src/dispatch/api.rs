@@ -327,7 +327,7 @@ impl<R, T: Send, F: FnOnce(T) -> Reply<R> + Send> Awaited<R> for After<T, F> {
         let came = ready!(Pin::new(&mut self.receiver).poll(context)).ok();
         Poll::Ready(match came.zip(self.then.take()) {
             Some((came, then)) => then(came),
-            None => Reply::Close("a request that was abandoned without an answer"),
+            None => Reply::Close("the request was dropped without a response"),
         })
     }
 }

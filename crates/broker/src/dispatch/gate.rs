@@ -123,7 +123,9 @@ impl Gate {
             return Poll::Pending;
         };
         let overdue = deadline.as_mut().poll(context);
-        overdue.map(|()| CloseReason::Handler("no login within sasl.server.login.timeout.ms"))
+        overdue.map(|()| CloseReason::Handler(
+            "SASL authentication not completed within sasl.server.login.timeout.ms"
+        ))
     }
 
     fn is_open(&self) -> bool {
@@ -144,7 +146,7 @@ impl Gate {
         self.frames += 1;
         if self.frames > FRAMES_MAX {
             return Err(Outcome::Close(CloseReason::Handler(
-                "more requests than a login needs",
+                "too many requests before SASL authentication completed",
             )));
         }
         // Whatever does not say how it goes on is the end.
@@ -201,7 +203,7 @@ impl Gate {
                 .metrics
                 .logins
                 .count(&connection.listener.name, LoginEvent::Expired);
-            let what = "a request after the end of its session, without having logged in again";
+            let what = "the SASL session expired and the client did not re-authenticate";
             return Err(Outcome::Close(CloseReason::Handler(what)));
         }
         Ok(request)

@@ -109,8 +109,8 @@ impl Node {
         if is_early && let Some(left_out) = TOLD.permit() {
             tracing::warn!(
                 left_out,
-                "{:?} is not served before this node knows the ACLs; if that is a controller, name it in super.users, or \
-                 no quorum comes about",
+                "rejecting requests from {:?} until this node has loaded the ACLs; if this principal is a \
+                 controller, add it to super.users, or the quorum cannot form",
                 context.principal()
             );
         }
@@ -128,12 +128,12 @@ pub(crate) fn admit<H: Handler>(
     if let Some(authorizer) = node.authorizer_for(context) {
         // A refusal would be final, where a closed connection is tried again.
         if H::ACCESS != Access::Open && node.is_too_early_for(authorizer, context) {
-            return Reply::Close("a request before the ACLs are known");
+            return Reply::Close("request received before the ACLs were loaded");
         }
         if let Access::Cluster(operation) = H::ACCESS
             && !node.rights(context).may(operation, Resource::CLUSTER)
         {
-            return H::refusal(request).map_or(Reply::Close("a request that no ACL allows"), Reply::Now);
+            return H::refusal(request).map_or(Reply::Close("cluster authorization failed"), Reply::Now);
         }
     }
     H::handle(node, context, request)

@@ -76,29 +76,29 @@ pub(crate) trait Pending: Send {
 /// Why the broker closes a connection because of a request.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum CloseReason {
-    #[error("a request that cannot be read: {0}")]
+    #[error("malformed request: {0}")]
     Malformed(DecodeError),
-    #[error("a {api} request of version {version} that cannot be read: {error}")]
+    #[error("malformed {api} request (version {version}): {error}")]
     MalformedBody {
         api: &'static str,
         version: i16,
         error: DecodeError,
     },
-    #[error("a {0} request, which this listener does not serve")]
+    #[error("{0} requests are not supported on this listener")]
     UnservedApi(&'static str),
-    #[error("a {api} request of version {version}, which is not served")]
+    #[error("unsupported version {version} of the {api} request")]
     UnsupportedVersion { api: &'static str, version: i16 },
-    #[error("a {0} request before it had logged in; this listener has SASL")]
+    #[error("unexpected {0} request before SASL authentication; this listener requires SASL")]
     NoLogin(&'static str),
-    #[error("a login that was refused")]
+    #[error("SASL authentication failed")]
     RefusedLogin,
     #[error("{0}")]
     Handler(&'static str),
-    #[error("the answer has no form on the wire: {0}")]
+    #[error("cannot encode the response: {0}")]
     Encode(EncodeError),
-    #[error("a {api} request whose answer takes {bytes} bytes, more than any may; ask for less at a time")]
+    #[error("the {api} response of {bytes} bytes exceeds the size limit; request fewer items at a time")]
     LargeAnswer { api: &'static str, bytes: usize },
-    #[error("the request was abandoned without an answer")]
+    #[error("the request was dropped without a response")]
     Abandoned,
 }
 

@@ -14,7 +14,7 @@ use super::leader::Leader;
 use super::request;
 use super::thread::{FetcherThread, Link};
 use crate::dispatch::steady_ms;
-use crate::replicas::{Cut, HostedPartition};
+use crate::replicas::{Cut, HostedPartition, Truncations};
 
 /// What ListOffsets is asked for.
 const EARLIEST: i64 = -2;
@@ -42,16 +42,17 @@ impl FetcherThread {
         if code != ErrorCode::None {
             // The session was evicted, or lost count: another one is opened.
             let leader = self.inbox.leader();
-            tracing::debug!("{} refuses the fetch session: {}", leader.address, code.name());
+            tracing::debug!("leader at {} rejected the fetch session: {}", leader.address, code.name());
             self.fetcher.borrow_mut().lost_session();
             return Vec::new();
         }
         self.fetcher.borrow_mut().answered(response.session_id);
         let (mut out_of_range, mut begins_later) = (Vec::new(), false);
+        let mut truncations = Truncations::default();
         for topic in response.responses {
             for data in topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
-                match self.take_partition(key, data) {
+                match self.take_partition(key, data, &mut truncations) {
                     Next::OutOfRange => out_of_range.push(key),
                     next => begins_later |= next == Next::BeginsLater,
                 }
@@ -69,8 +70,9 @@ impl FetcherThread {
         link: &mut Link,
         leader: &Leader,
     ) {
+        let mut truncations = Truncations::default();
         for key in keys {
-            let next = self.come_into_range(key, link, leader).await;
+            let next = self.come_into_range(key, link, leader, &mut truncations).await;
             self.go_on(&key, next);
         }
     }
@@ -81,12 +83,12 @@ impl FetcherThread {
         Some((partition, *self.fetcher.borrow().said(key)?))
     }
 
-    fn take_partition(&self, key: PartitionKey, data: PartitionData) -> Next {
+    fn take_partition(&self, key: PartitionKey, data: PartitionData, truncations: &mut Truncations) -> Next {
         let Some((partition, said)) = self.asked(&key) else {
             // It is fetched no longer, or was put off meanwhile.
             return Next::Same;
         };
-        let next = judge(&partition, &said, data);
+        let next = judge(&partition, &said, data, truncations);
         if next != Next::OutOfRange {
             self.go_on(&key, next);
         }
@@ -108,7 +110,13 @@ impl FetcherThread {
     }
 
     /// Rule 70: the log ends behind the leader's, or before its start.
-    async fn come_into_range(&self, key: PartitionKey, link: &mut Link, leader: &Leader) -> Next {
+    async fn come_into_range(
+        &self,
+        key: PartitionKey,
+        link: &mut Link,
+        leader: &Leader,
+        truncations: &mut Truncations,
+    ) -> Next {
         let Some((partition, position)) = self.asked(&key) else {
             return Next::Same;
         };
@@ -131,7 +139,7 @@ impl FetcherThread {
             // It has moved meanwhile.
             _ => return Next::PutOff,
         };
-        after_cut(partition.cut(position.asked(), cut))
+        after_cut(partition.cut(position.asked(), cut, truncations))
     }
 
     async fn leaders_offset(
@@ -166,20 +174,25 @@ pub(super) fn sound_parts(answer: &FetchResponse) -> impl Iterator<Item = (Parti
 }
 
 /// Brings one part of an answer to its log. `said` is what was asked.
-pub(super) fn judge(partition: &Arc<HostedPartition>, said: &FollowerPosition, data: PartitionData) -> Next {
+pub(super) fn judge(
+    partition: &Arc<HostedPartition>,
+    said: &FollowerPosition,
+    data: PartitionData,
+    truncations: &mut Truncations,
+) -> Next {
     match ErrorCode::from_code(data.error_code) {
         Some(ErrorCode::None) if data.diverging_epoch.epoch >= 0 => {
             let leaders = EpochEnd {
                 leader_epoch: LeaderEpoch(data.diverging_epoch.epoch),
                 end_offset: Offset(data.diverging_epoch.end_offset),
             };
-            after_cut(partition.cut_diverging(said.asked(), leaders))
+            after_cut(partition.cut_diverging(said.asked(), leaders, truncations))
         }
-        Some(ErrorCode::None) => append(partition, said, data),
+        Some(ErrorCode::None) => append(partition, said, data, truncations),
         Some(ErrorCode::OffsetOutOfRange) => Next::OutOfRange,
         code => {
-            let name = code.map_or("an unknown error", ErrorCode::name);
-            tracing::debug!("{} is not to be had: {name}", partition.topic_partition());
+            let name = code.map_or("unknown error code", ErrorCode::name);
+            tracing::debug!("{}: fetch from the leader failed: {name}", partition.topic_partition());
             Next::PutOff
         }
     }
@@ -192,7 +205,12 @@ fn after_cut(cut: Result<(), CutRefused>) -> Next {
     }
 }
 
-fn append(partition: &Arc<HostedPartition>, said: &FollowerPosition, data: PartitionData) -> Next {
+fn append(
+    partition: &Arc<HostedPartition>,
+    said: &FollowerPosition,
+    data: PartitionData,
+    truncations: &mut Truncations,
+) -> Next {
     let records = match data.records.map(|records| records.to_bytes()).transpose() {
         Ok(records) => records.unwrap_or_else(Bytes::new),
         Err(_) => return Next::PutOff,
@@ -208,7 +226,7 @@ fn append(partition: &Arc<HostedPartition>, said: &FollowerPosition, data: Parti
     let is_told = marks.log_start_offset <= said.log_start_offset;
     let mut appended = partition.append_fetched(said.asked(), &records, marks);
     if let Err(FollowRefused::InsideOfBatch(base) | FollowRefused::Uncompared(base)) = appended
-        && partition.cut(said.asked(), Cut::RestartAt(base)).is_ok()
+        && partition.cut(said.asked(), Cut::RestartAt(base), truncations).is_ok()
     {
         appended = partition.append_fetched((said.following, base), &records, marks);
     }
@@ -218,15 +236,15 @@ fn append(partition: &Arc<HostedPartition>, said: &FollowerPosition, data: Parti
         Ok(()) if records.is_empty() => Next::Same,
         Ok(()) | Err(FollowRefused::Overtaken) => Next::Changed,
         Err(FollowRefused::EmptyEpoch { .. }) => {
-            after_cut(partition.cut(said.asked(), Cut::At(said.log_end_offset)))
+            after_cut(partition.cut(said.asked(), Cut::At(said.log_end_offset), truncations))
         }
         Err(reason @ FollowRefused::CompactedPast(start)) => {
             tracing::warn!("{}: {reason}", partition.topic_partition());
-            after_cut(partition.cut(said.asked(), Cut::RestartAt(start)))
+            after_cut(partition.cut(said.asked(), Cut::RestartAt(start), truncations))
         }
         Err(refused) => {
             tracing::warn!(
-                "{}: what its leader sent is not taken: {refused}",
+                "{}: cannot append the records fetched from the leader: {refused}",
                 partition.topic_partition()
             );
             Next::PutOff

@@ -185,7 +185,7 @@ impl Followers {
             if fetcher.throttled.is_any() && before != now {
                 let name = partition.topic_partition();
                 tracing::info!(
-                    "{name} is copied from broker {}, throttled until it has caught up",
+                    "{name}: replicating from broker {}, throttled until caught up",
                     fetcher.leader
                 );
             }
@@ -195,7 +195,8 @@ impl Followers {
                     state.follow(key, fetcher, partition);
                 }
                 None => tracing::warn!(
-                    "broker {}, which leads {}, has no listener {}",
+                    "cannot fetch from broker {}, the leader of {}: it has no listener {} \
+                     (inter.broker.listener.name)",
                     fetcher.leader,
                     partition.topic_partition(),
                     self.replicas.config().inter_broker_listener
@@ -222,7 +223,7 @@ impl Followers {
         state.follow(key, from.unthrottled(), partition.clone());
         drop(state);
         tracing::info!(
-            "{} has caught up with broker {}",
+            "{}: caught up with the leader (broker {})",
             partition.topic_partition(),
             from.leader
         );
@@ -256,7 +257,7 @@ impl Followers {
         match spawn_as(&self.halt, "fetcher", name, move || thread.run(catching_up)) {
             Ok(thread) => drop(state.fetchers.insert(id, Running { inbox, thread })),
             Err(error) => self.halt.call(format!(
-                "no thread could be started to follow broker {}: {error}",
+                "cannot start a replica fetcher thread for broker {}: {error}",
                 id.leader
             )),
         }

@@ -13,6 +13,7 @@ use self::cluster::*;
 use super::answer::Next;
 use crate::dispatch::{Rights, now_ms};
 use crate::handlers::data::delete_records::delete_records;
+use crate::replicas::Truncations;
 use crate::replicas::fixture::{Fixture, answer};
 use crate::replicas::tests::{append, commit, run_out_of_room};
 
@@ -211,7 +212,7 @@ fn a_late_answer_of_the_leader_before_cuts_nothing() {
     cluster.nodes[1].followers.stop();
     let mut late = PartitionData::default();
     (late.diverging_epoch.epoch, late.diverging_epoch.end_offset) = (0, 0);
-    super::answer::judge(&cluster.partition(2), &said, late);
+    super::answer::judge(&cluster.partition(2), &said, late, &mut Truncations::default());
     assert_eq!(marks(&cluster, 2).1, 2);
 }
 
@@ -335,7 +336,8 @@ fn a_replica_that_is_out_of_use_is_told_of_while_others_wait_for_it() {
         ..PartitionData::default()
     };
     let follower = cluster.partition(2);
-    super::answer::judge(&follower, &follower.follower_position().unwrap(), wrong);
+    let said = follower.follower_position().unwrap();
+    super::answer::judge(&follower, &said, wrong, &mut Truncations::default());
     assert_eq!(
         lost(&cluster.nodes[1]),
         [((TOPIC, 0), metadata::image::DIRECTORY_LOST)]
@@ -385,7 +387,10 @@ fn rule_110_a_follower_leaves_what_a_full_directory_has_left_to_coordinators() {
             records: Some(crate::replicas::tests::batch(b"y").into()),
             ..PartitionData::default()
         };
-        let take = || super::answer::judge(&follower, &follower.follower_position().unwrap(), sent.clone());
+        let take = || {
+            let said = follower.follower_position().unwrap();
+            super::answer::judge(&follower, &said, sent.clone(), &mut Truncations::default())
+        };
         // The first answer that is taken only cuts the epoch in which it led.
         assert_eq!([take(), take()], [next; 2]);
         assert_eq!(follower.follower_position().unwrap().log_end_offset, Offset(end));

@@ -71,7 +71,7 @@ impl FetcherThread {
             (Ok(runtime), None) => {
                 runtime.block_on(async { tokio::join!(self.fetch_on(), self.report_on()) });
             }
-            (Err(error), _) => panic!("the system gives a fetcher no timer or no socket: {error}"),
+            (Err(error), _) => panic!("cannot create the I/O runtime of a replica fetcher: {error}"),
         }
     }
 
@@ -321,7 +321,7 @@ impl FetcherThread {
     /// Once, and again when it goes on: brokers that stop are no news.
     fn tell_of_failure(&self, leader: &Leader, error: &RequestError, failures: u32) {
         if failures.is_power_of_two() {
-            tracing::warn!("nothing can be fetched from {}: {error}", leader.address);
+            tracing::warn!("replica fetch from the leader at {} failed: {error}; retrying", leader.address);
         }
     }
 

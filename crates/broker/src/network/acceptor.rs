@@ -101,11 +101,11 @@ impl Acceptor {
             let bound = bind_one(&self.listener, config).map_err(io::Error::other);
             match bound.and_then(|bound| Ok((TcpListener::from_std(bound.socket)?, bound.info))) {
                 Ok((socket, listener)) => {
-                    tracing::info!("listener {listener} is open; it is not advertised");
+                    tracing::info!("listener {listener} started (not advertised)");
                     return (socket, listener);
                 }
                 Err(error) if self.refusals.permit().is_some() => {
-                    tracing::error!("{error}; it is tried again")
+                    tracing::error!("{error}; retrying")
                 }
                 Err(_) => {}
             }
@@ -128,7 +128,7 @@ impl Acceptor {
                     if let Some(left_out) = self.refusals.permit() {
                         tracing::warn!(
                             %listener, left_out, %error,
-                            "no connection can be accepted; raise the limit of open files (ulimit -n)"
+                            "cannot accept connections; raise the open file limit (ulimit -n)"
                         );
                     }
                     tokio::time::sleep(BACK_OFF).await;
@@ -156,7 +156,9 @@ impl Acceptor {
             Ok(permit) => permit,
             Err(Refused::AddressFull(max)) => {
                 if let Some(left_out) = self.refusals.permit() {
-                    tracing::warn!(%peer, %listener, left_out, "connection refused: {max} are open from this address");
+                    tracing::warn!(%peer, %listener, left_out,
+                        "connection rejected: this address has reached its limit of {max} connections \
+                         (max.connections.per.ip)");
                 }
                 return;
             }
@@ -164,7 +166,7 @@ impl Acceptor {
         let socket = match self.options.apply(&socket).and_then(|()| socket.into_std()) {
             Ok(socket) => socket,
             Err(error) => {
-                tracing::debug!(%peer, %error, "a new connection is gone already");
+                tracing::debug!(%peer, %error, "connection closed before it was set up");
                 return;
             }
         };

@@ -79,7 +79,7 @@ impl Acceptors {
         state.started.retain(|started| !started.has_ended());
         for started in &mut state.started {
             if !now.listeners.contains(&started.listener) && started.open.take().is_some() {
-                tracing::info!("listener {} is closed", started.listener.endpoint);
+                tracing::info!("listener {} stopped", started.listener.endpoint);
             }
         }
         for listener in now.listeners.iter().filter(|it| it.used_by == self.used_by) {

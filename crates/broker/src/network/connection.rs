@@ -54,17 +54,17 @@ pub(super) struct Accepted {
 pub(super) enum End {
     #[error(transparent)]
     Network(#[from] ConnectionError),
-    #[error("the client sent {0}")]
+    #[error("{0}")]
     Request(CloseReason),
-    #[error("no complete request came in time")]
+    #[error("timed out waiting for a complete request")]
     NoRequest,
-    #[error("nothing happened for connections.max.idle.ms")]
+    #[error("idle for longer than connections.max.idle.ms")]
     Idle,
-    #[error("the client does not read its responses")]
+    #[error("the client is not reading its responses")]
     NotReading,
-    #[error("there was no memory to receive the rest of a request")]
+    #[error("not enough memory to receive the rest of a request")]
     NoMemory,
-    #[error("the broker stops")]
+    #[error("the broker is shutting down")]
     Stopping,
 }
 
@@ -604,7 +604,7 @@ impl Drop for Connection {
             self.framed.reset_on_drop();
         }
         if std::thread::panicking() {
-            tracing::error!(peer = %self.info.peer, "a handler panicked; its connection is closed");
+            tracing::error!(peer = %self.info.peer, "a request handler panicked; closing the connection");
         }
     }
 }

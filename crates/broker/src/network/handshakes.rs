@@ -137,7 +137,8 @@ impl Handshakes {
         if !self.state.lock().admit(peer.ip(), Instant::now()) {
             Metrics::add(&self.secured.handshakes.refused, 1);
             if let Some(left_out) = self.floods.permit() {
-                tracing::warn!(%peer, left_out, "connection refused: its address exceeds max.handshake.rate.per.ip");
+                tracing::warn!(%peer, left_out,
+                    "connection rejected: this address exceeds max.handshake.rate.per.ip");
             }
             return;
         }
@@ -206,7 +207,7 @@ impl Handshakes {
         {
             let unmapped = || {
                 refused(&format!(
-                    "none of ssl.principal.mapping.rules fits {:?}",
+                    "no rule in ssl.principal.mapping.rules matches {:?}",
                     peer.subject
                 ))
             };

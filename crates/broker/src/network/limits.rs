@@ -168,7 +168,10 @@ impl ConnectionLimits {
                     limits.allowed.compare_and_swap(&without_names, all);
                 });
             if let Err(error) = looked_up {
-                tracing::error!("limits of hosts that have names are without effect: {error}");
+                tracing::error!(
+                    "cannot start resolving the host names in max.connections.per.ip.overrides; their limits \
+                     are not applied: {error}"
+                );
             }
         }
     }

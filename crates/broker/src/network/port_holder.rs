@@ -25,7 +25,7 @@ impl fmt::Display for PortHolder {
         match self {
             PortHolder::Process { name, pid } => write!(f, "{name} (process {pid})"),
             PortHolder::Unknown => {
-                f.write_str("a process that cannot be told from here (`ss -tanp` shows it to root)")
+                f.write_str("an unknown process (run `ss -tanp` as root to find it)")
             }
         }
     }

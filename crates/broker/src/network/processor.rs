@@ -193,7 +193,7 @@ pub(super) fn start(
         .name(format!("network-{number}"))
         .spawn(move || match runtime() {
             Ok(runtime) => runtime.block_on(run(parts, accepted, phase)),
-            Err(error) => tracing::error!(%error, "a network thread cannot start"),
+            Err(error) => tracing::error!(%error, "cannot start a network thread"),
         })?;
     Ok((handle, thread))
 }
@@ -283,7 +283,7 @@ async fn serve(accepted: Accepted, shared: Rc<Shared>, end_log: Arc<EndLog>) {
             let end = connection.run().await;
             end_log.ended(&info, &end);
         }
-        Err(error) => tracing::warn!(peer = %info.peer, %error, "a connection cannot be served"),
+        Err(error) => tracing::warn!(peer = %info.peer, %error, "cannot set up a new connection"),
     }
 }
 

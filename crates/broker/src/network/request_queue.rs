@@ -87,7 +87,7 @@ impl RequestQueue {
             // The panic's message and place are printed by the panic hook; what the job owned is dropped, which closes
             // the connection that waits for it, and no other.
             if catch_unwind(AssertUnwindSafe(job)).is_err() {
-                tracing::error!("a request handler panicked; the connection of its request is closed");
+                tracing::error!("a request handler panicked; closing the connection");
             }
             let busy_us = u64::try_from(begun.elapsed().as_micros()).unwrap_or(u64::MAX);
             Metrics::add(&metrics.handlers_busy_us, busy_us);

@@ -28,7 +28,7 @@ const DRAIN_POLL: Duration = Duration::from_millis(5);
 #[derive(Debug, thiserror::Error)]
 pub enum BindError {
     /// Its host has no address.
-    #[error("the host of listener {listener} cannot be resolved ({error}); change it in `listeners`")]
+    #[error("cannot resolve the host of listener {listener}: {error}; change it in `listeners`")]
     Resolve {
         /// As configured.
         listener: String,
@@ -36,7 +36,9 @@ pub enum BindError {
         error: io::Error,
     },
     /// Another process has the port.
-    #[error("the port of listener {listener} is in use by {holder}; stop that, or change `listeners`")]
+    #[error(
+        "the port of listener {listener} is in use by {holder}; stop that process, or change `listeners`"
+    )]
     InUse {
         /// As configured.
         listener: String,
@@ -45,12 +47,12 @@ pub enum BindError {
     },
     /// The port is for privileged processes.
     #[error(
-        "listener {0} cannot be opened: ports below 1024 are for root; choose a higher one in `listeners`, or give the \
-         program the capability CAP_NET_BIND_SERVICE"
+        "cannot bind listener {0}: ports below 1024 require root; choose a higher port in `listeners`, or \
+         grant the CAP_NET_BIND_SERVICE capability"
     )]
     Forbidden(String),
     /// Anything else.
-    #[error("listener {listener} cannot be opened: {error}")]
+    #[error("cannot bind listener {listener}: {error}")]
     Other {
         /// As configured.
         listener: String,
@@ -199,7 +201,9 @@ impl Reconfigured for Sizes {
             .resize(network_threads)
             .and(self.acceptors.become_as(now, socket));
         if let Err(error) = resized.and_then(|()| self.handlers.resize(io_threads)) {
-            tracing::error!("no thread could be started, it goes on with fewer: {error}");
+            tracing::error!(
+                "cannot start a network or request handler thread; continuing with fewer: {error}"
+            );
         }
     }
 }

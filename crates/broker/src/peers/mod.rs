@@ -94,10 +94,10 @@ pub(crate) enum PeerError {
     #[error(transparent)]
     Request(#[from] RequestError),
     /// Too many wait already. Nothing was sent.
-    #[error("too many requests to other nodes wait already; ask again when some are answered")]
+    #[error("too many pending requests to other nodes; retry later")]
     Busy,
     /// The node stops. What became of the request is not known.
-    #[error("this node does not ask others any more: it stops")]
+    #[error("the node is shutting down")]
     Stopped,
 }
 
@@ -220,7 +220,7 @@ impl Peers {
                     // A name that is being looked up cannot be called back, and is not waited for.
                     runtime.shutdown_background();
                 }
-                Err(error) => tracing::error!(%error, "the thread that asks other nodes cannot start"),
+                Err(error) => tracing::error!(%error, "cannot start the inter-node client thread"),
             })?;
         Ok(Arc::new(Peers {
             handover,
@@ -296,7 +296,7 @@ impl Peers {
         if let Some(thread) = self.thread.lock().take()
             && thread.join().is_err()
         {
-            tracing::error!("the thread that asks other nodes panicked; this is a bug, please report it");
+            tracing::error!("the inter-node client thread panicked; this is a bug, please report it");
         }
     }
 }

@@ -87,8 +87,8 @@ impl From<CleanError> for End {
             _ => None,
         };
         match shortage {
-            Some(Shortage::Space) => End::Lacks("room on the disk"),
-            Some(Shortage::Descriptors) => End::Lacks("files that may be open"),
+            Some(Shortage::Space) => End::Lacks("disk space"),
+            Some(Shortage::Descriptors) => End::Lacks("file descriptors"),
             Some(Shortage::Memory | Shortage::Threads) => End::Lacks("memory"),
             None => End::Failed(error),
         }
@@ -122,7 +122,7 @@ impl Cleaners {
         if let Some(replicas) = self.replicas.get().and_then(Weak::upgrade)
             && let Err(error) = start(&replicas, &mut replicas.threads.lock())
         {
-            tracing::error!("no thread could be started, compaction goes on with fewer: {error}");
+            tracing::error!("cannot start a log cleaner thread; continuing with fewer: {error}");
         }
     }
 
@@ -246,8 +246,8 @@ impl Replicas {
         let mark = catch_unwind(AssertUnwindSafe(|| self.clean(&partition)));
         *partition.cleaner.lock() = mark.unwrap_or_else(|_| {
             tracing::error!(
-                "{} is not compacted any more until this broker starts anew: the cleaner panicked; this is a bug, please \
-                 report it",
+                "{}: the log cleaner panicked; the partition is not compacted until this broker restarts; \
+                 this is a bug, please report it",
                 partition.topic_partition()
             );
             CleanerMark::GivenUp
@@ -302,7 +302,7 @@ impl Replicas {
             Ok(None) | Err(End::Overtaken) => CleanerMark::Rests(began + self.cleaners.config().backoff),
             Ok(Some(cleaned)) => {
                 tracing::info!(
-                    "{name}: compacted up to offset {} in {} ms, {} of {} left",
+                    "{name}: compacted up to offset {} in {} ms, retained {} of {}",
                     cleaned.upto,
                     began.elapsed().as_millis(),
                     in_units(cleaned.bytes_after),
@@ -312,7 +312,7 @@ impl Replicas {
             }
             Err(End::Lacks(what)) => {
                 if let Some(left_out) = self.cleaners.shortages.permit() {
-                    tracing::warn!(left_out, "{name} is compacted later, for want of {what}");
+                    tracing::warn!(left_out, "{name}: compaction postponed: not enough {what}");
                 }
                 CleanerMark::Rests(Instant::now() + REST)
             }
@@ -367,7 +367,7 @@ impl Replicas {
                     self.cleaners.moved(bytes);
                     if !partition.dir().has_room_for(room) {
                         // What is left is for records.
-                        return Err(End::Lacks("room on the disk"));
+                        return Err(End::Lacks("disk space"));
                     }
                 }
                 Err(error) => match End::from(error) {
@@ -412,7 +412,7 @@ fn failed(partition: &HostedPartition, error: &ReadError) -> CleanerMark {
         // Not given up: where the scrubber finds nothing wrong, nobody would take it up again.
         ReadError::Unreadable { segment, .. } => {
             let name = partition.topic_partition();
-            tracing::error!("{name} is compacted later: {error}; check the disk");
+            tracing::error!("{name}: compaction failed and will be retried: {error}; check the disk");
             partition.suspect(*segment);
             CleanerMark::Rests(Instant::now() + REST)
         }
@@ -431,15 +431,16 @@ fn give_up(partition: &HostedPartition, error: &ReadError) {
     let name = partition.topic_partition();
     let way_out = match error {
         ReadError::CorruptRecords(..) => {
-            "if its records are larger than the topic allows by now, raise max.decompressed.message.bytes"
+            "if its records exceed the topic's current limit, raise max.decompressed.message.bytes"
         }
         ReadError::UnlistedAbort { .. } => {
-            "stop this broker and write a file of one byte under that name: a start then makes the index anew"
+            "stop this broker and replace that file with a one-byte file; the index is rebuilt at startup"
         }
-        _ => "where other brokers have the partition, it is repaired from them and compaction goes on",
+        _ => "if another broker has a replica, the segment is repaired from it and compaction resumes",
     };
     tracing::error!(
-        "{name} is not compacted, and grows, until its configuration changes or this broker starts anew: {error}; {way_out}"
+        "{name} is uncleanable and will grow until its configuration changes or this broker restarts: \
+         {error}; {way_out}"
     );
 }
 

@@ -37,7 +37,7 @@ impl Replicas {
             match dir.room() {
                 Ok(room) => content.room = Some(room),
                 // Its keeper has not looked yet.
-                Err(error) => content.trouble = Some(format!("its file system cannot be asked: {error}")),
+                Err(error) => content.trouble = Some(format!("cannot get file system statistics: {error}")),
             }
             for partition in dir.members() {
                 let key = partition.topic_partition();

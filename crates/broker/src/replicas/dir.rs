@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 use super::ballast::Ballast;
 use super::disks::Identity;
 use super::journal::DirJournal;
+use super::log_summary::PartitionList;
 use super::partition::HostedPartition;
 use super::scrubber::ScrubberInbox;
 use super::start_log::in_units;
@@ -256,6 +257,11 @@ impl HostedDir {
         offsets.collect()
     }
 
+    /// Its partitions, for the log.
+    pub(super) fn member_names(&self) -> PartitionList {
+        PartitionList::of(self.members.lock().keys())
+    }
+
     pub(super) fn member_count(&self) -> usize {
         self.members.lock().len()
     }
@@ -271,7 +277,8 @@ impl HostedDir {
             if !self.full.swap(true, Ordering::Relaxed) {
                 let path = self.log_dir.path().display();
                 tracing::error!(
-                    "{path} is full: records are refused until there is room again ({what}: {error})"
+                    "log directory {path} is full: rejecting writes until disk space is freed ({what}: \
+                     {error})"
                 );
             }
         } else if is_out_of_descriptors(error) {
@@ -284,16 +291,16 @@ impl HostedDir {
     /// A read failed.
     pub(super) fn read_failed(&self, partition: &TopicPartition, error: &io::Error) {
         if is_out_of_descriptors(error) {
-            self.no_descriptor(&format!("read of {partition}"), error);
+            self.no_descriptor(&format!("read from {partition}"), error);
         } else {
-            self.fail(&format!("read of {partition}: {error}"));
+            self.fail(&format!("read from {partition}: {error}"));
         }
     }
 
     pub(super) fn no_descriptor(&self, what: &str, error: &io::Error) {
         self.lacked_descriptor.store(true, Ordering::Relaxed);
         if let Some(left_out) = self.shortages.permit() {
-            tracing::error!(left_out, "{what}: {error}; raise the limit of open files");
+            tracing::error!(left_out, "{what}: {error}; raise the open file limit (ulimit -n)");
         }
     }
 
@@ -304,7 +311,8 @@ impl HostedDir {
             return;
         }
         let path = self.log_dir.path().display();
-        tracing::error!("log directory {path} is offline: {what}");
+        let affected = self.member_names();
+        tracing::error!("log directory {path} is offline: {what}; affects {affected}");
         let left = self.health.online.fetch_sub(1, Ordering::AcqRel) - 1;
         if left == 0 || self.holds == Holds::MetadataLog {
             self.health
@@ -320,7 +328,9 @@ impl HostedDir {
     /// One replica is out of use: somebody else should lead.
     pub(super) fn breached(&self, partition: &HostedPartition, breach: Breach) {
         let name = partition.topic_partition();
-        tracing::error!("{name} is offline until the next start, what must always hold does not: {breach}");
+        tracing::error!(
+            "{name}: replica is offline until this broker restarts: invariant violated: {breach}"
+        );
         self.broken.lock().push(partition.key());
         self.tell_news();
     }
@@ -357,15 +367,15 @@ impl HostedDir {
         if free < reserved {
             if !self.full.swap(true, Ordering::Relaxed) {
                 tracing::error!(
-                    "{path} has {} left, below {}: records are refused until there is room; delete topics or lower \
-                     what they retain",
+                    "log directory {path} has {} free, below the reserve of {}: rejecting writes until disk \
+                     space is freed; delete topics or lower their retention",
                     in_units(free),
                     in_units(reserved)
                 );
             }
         } else if free >= reserved.saturating_mul(2) && self.full.swap(false, Ordering::Relaxed) {
             // As loud as the refusal: who saw that one waits for this.
-            tracing::warn!("{path} has {} left: records are taken again", in_units(free));
+            tracing::warn!("log directory {path} has {} free: accepting writes again", in_units(free));
         }
     }
 

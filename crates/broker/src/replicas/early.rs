@@ -74,8 +74,8 @@ impl EarlyMark {
             && let Err(error) = disk.replace(&path, b"")
         {
             tracing::warn!(
-                "{} cannot be written ({error}): until its topic is configured anew this partition acknowledges what is on \
-                 stable storage",
+                "cannot write {}: {error}; this partition acknowledges records only after fsync until the \
+                 topic configuration changes",
                 path.display()
             );
             return Arc::new(TopicConfig {

@@ -30,7 +30,7 @@ impl Replicas {
             let dir = self.dirs.working().find(|dir| dir.log_dir().path() == state.path);
             let (journal, checkpointed) = dir
                 .as_ref()
-                .map_or(("out of use", None), |dir| dir.journal.told());
+                .map_or(("offline", None), |dir| dir.journal.told());
             DirFacts {
                 is_full: dir.as_ref().is_some_and(|dir| dir.is_full()),
                 sync_time: dir.and_then(|dir| dir.sync_time(Instant::now())),

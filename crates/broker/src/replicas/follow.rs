@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::{Offset, Uuid, is_internal};
-use replication::{CutRefused, FollowRefused, FollowerPosition, Following, LeadersMarks};
+use model::{BrokerId, Offset, TopicPartition, Uuid, is_internal};
+use replication::{CutLoss, CutRefused, FollowRefused, FollowerPosition, Following, LeadersMarks};
 use storage::{AppendError, EpochEnd, ReadError};
 
 use super::Replicas;
+use super::log_summary::Burst;
 use super::partition::HostedPartition;
 use super::waiting::{Wakes, wake};
 use crate::dispatch::now_ms;
@@ -24,14 +25,54 @@ pub(crate) enum Cut {
     RestartAt(Offset),
 }
 
-impl std::fmt::Display for Cut {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        match self {
-            Cut::At(end) => write!(
-                f,
-                "records from offset {end} on are cut off, as in its leader's log"
-            ),
-            Cut::RestartAt(start) => write!(f, "its log begins anew at offset {start}, as its leader's"),
+/// Logs the truncations of one fetch round: a line each for the first few, and a summary of the rest on drop.
+#[derive(Default)]
+pub(crate) struct Truncations {
+    leader: BrokerId,
+    uncommitted: Burst,
+    /// Those below the high watermark.
+    committed: Burst,
+}
+
+impl Truncations {
+    fn log(&mut self, name: &TopicPartition, asked: (Following, Offset), cut: Cut, loss: Option<CutLoss>) {
+        let (Following { leader, leader_epoch }, from) = asked;
+        self.leader = leader;
+        let what = match cut {
+            // Only an empty leader epoch was removed.
+            Cut::At(to) if to >= from && loss.is_none() => return,
+            Cut::At(to) => format!("truncated from offset {from} to {to}"),
+            Cut::RestartAt(to) => {
+                format!("truncated fully (log end offset {from}) and restarted at offset {to}")
+            }
+        };
+        let line = format!("{name}: {what} to match leader {leader}, leader epoch {leader_epoch}");
+        if let Some(CutLoss { committed, .. }) = loss {
+            let line = format!("{line}; committed records are lost: the high watermark was {committed}");
+            match self.committed.admits(name) {
+                true => tracing::warn!("{line}"),
+                false => tracing::debug!("{line}"),
+            }
+        } else {
+            match self.uncommitted.admits(name) {
+                true => tracing::info!("{line}"),
+                false => tracing::debug!("{line}"),
+            }
+        }
+    }
+}
+
+impl Drop for Truncations {
+    fn drop(&mut self) {
+        let leader = self.leader;
+        if let Some(rest) = self.uncommitted.rest() {
+            tracing::info!("also truncated {rest} to match leader {leader}");
+        }
+        if let Some(rest) = self.committed.rest() {
+            tracing::warn!(
+                "also truncated {rest} below the high watermark to match leader {leader}; committed \
+                 records are lost"
+            );
         }
     }
 }
@@ -41,7 +82,7 @@ impl Replicas {
     pub(crate) fn note_log_starts(&self) {
         for dir in self.dirs.working() {
             if let Err(error) = dir.checkpoint_log_starts() {
-                dir.write_problem("checkpoint of log starts", &error);
+                dir.write_problem("write of the log start offset checkpoint", &error);
             }
         }
     }
@@ -99,26 +140,33 @@ impl HostedPartition {
         &self,
         asked: (Following, Offset),
         leaders: EpochEnd,
+        truncations: &mut Truncations,
     ) -> Result<(), CutRefused> {
         let offset = self.with(|replica, _| replica.diverges_at(leaders));
-        self.cut(asked, Cut::At(offset.ok_or(CutRefused::Offline)?))
+        self.cut(asked, Cut::At(offset.ok_or(CutRefused::Offline)?), truncations)
     }
 
     /// Cuts the log if it is as it was when its leader was asked, and says so loudly where records go that were committed (rule
     /// 74). Waits for the disk.
-    pub(crate) fn cut(&self, asked: (Following, Offset), cut: Cut) -> Result<(), CutRefused> {
+    pub(crate) fn cut(
+        &self,
+        asked: (Following, Offset),
+        cut: Cut,
+        truncations: &mut Truncations,
+    ) -> Result<(), CutRefused> {
         let _stays = self.home.stay();
         let mut woken = Wakes::new();
         let done = self.dir().cut(self, asked, cut, &mut woken);
         wake(woken);
         match &done {
-            Ok(Some(loss)) => tracing::error!(
-                "{}: records from {} on are removed, since the leader does not have them, but up to {} they were committed",
-                self.topic_partition(),
-                loss.end,
-                loss.committed
-            ),
-            Ok(None) => tracing::info!("{}: {cut}", self.topic_partition()),
+            Ok(loss) => {
+                // A truncation inside a batch removes the whole batch.
+                let cut = match (cut, self.bounds()) {
+                    (Cut::At(_), Some((_, end))) => Cut::At(end),
+                    _ => cut,
+                };
+                truncations.log(self.topic_partition(), asked, cut, *loss);
+            }
             Err(CutRefused::Log(ReadError::Disk(error))) => {
                 self.dir().write_failed(self.topic_partition(), error);
             }

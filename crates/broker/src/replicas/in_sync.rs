@@ -8,7 +8,7 @@ use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::{BrokerEpoch, ErrorCode, Uuid};
+use model::{BrokerEpoch, BrokerId, ErrorCode, Offset, Uuid};
 use replication::{AskAgain, InSyncProposal, ProposalAnswer, lag_look_interval_ms};
 use wire::messages::alter_partition::{
     AlterPartitionRequest, AlterPartitionRequestPartitionData, AlterPartitionRequestTopicData,
@@ -16,6 +16,7 @@ use wire::messages::alter_partition::{
 };
 
 use super::Replicas;
+use super::log_summary::Burst;
 use super::partition::HostedPartition;
 use super::timers::AtStop;
 use super::waiting::{Wakes, wake};
@@ -31,11 +32,15 @@ pub(crate) type AskController = Arc<dyn Fn(AlterPartitionRequest, AlterPartition
 /// When a proposal that was refused or not answered is looked at again.
 const RETRY_MS: i64 = 500;
 
+/// The ISR shrinks within this time are one burst in the log.
+const SHRINK_BURST_MS: i64 = 1000;
+
 /// The partitions whose in-sync sets should change.
 #[derive(Default)]
 pub(super) struct InSyncChanges {
     waiting: BTreeMap<(Uuid, i32), Arc<HostedPartition>>,
     is_asking: bool,
+    shrinks: Burst,
 }
 
 /// What was proposed for a partition.
@@ -85,11 +90,16 @@ impl Replicas {
             };
             let proposed = waiting.into_values().filter_map(|partition| {
                 let proposal = partition.with(|replica, _| {
+                    let late = replica.late_followers();
                     let proposal = replica.propose_in_sync()?;
                     self.count_change(replica.in_sync_count(), proposal.in_sync.len());
-                    Some(proposal)
+                    Some((proposal, late, replica.log().log_end_offset()))
                 });
-                Some((partition, proposal.flatten()?))
+                let (proposal, late, end) = proposal.flatten()?;
+                if !late.is_empty() {
+                    self.log_shrink(&partition, &proposal, &late, end);
+                }
+                Some((partition, proposal))
             });
             let made: Vec<Made> = proposed.collect();
             if !made.is_empty() {
@@ -102,6 +112,55 @@ impl Replicas {
                 return;
             }
             self.in_sync_changes.lock().is_asking = false;
+        }
+    }
+
+    /// Logs why this leader requests a smaller ISR. `end` is its log end offset.
+    fn log_shrink(
+        self: &Arc<Self>,
+        partition: &HostedPartition,
+        proposal: &InSyncProposal,
+        late: &[(BrokerId, Option<Offset>)],
+        end: Offset,
+    ) {
+        let (name, lag_max_ms) = (partition.topic_partition(), self.config.replication.lag_time_max_ms);
+        let (is_first, is_detailed) = {
+            let mut changes = self.in_sync_changes.lock();
+            (changes.shrinks.is_empty(), changes.shrinks.admits(name))
+        };
+        if is_first {
+            let replicas = self.clone();
+            let summarise = Box::new(move || replicas.log_other_shrinks());
+            let at_ms = steady_ms().saturating_add(SHRINK_BURST_MS);
+            self.timers().add(at_ms, AtStop::Wait, summarise);
+        }
+        let isr: Vec<String> = proposal.in_sync.iter().map(|(id, _)| id.to_string()).collect();
+        let lag = |&(id, reached): &(BrokerId, Option<Offset>)| match reached {
+            Some(at) => format!("replica {id} (offset {at}, lag {})", end.0.saturating_sub(at.0)),
+            None => format!("replica {id} (no fetch in this leader epoch)"),
+        };
+        let late: Vec<String> = late.iter().map(lag).collect();
+        let line = format!(
+            "{name}: requesting ISR shrink to [{}], leader epoch {}: {} not caught up for {lag_max_ms} ms \
+             (replica.lag.time.max.ms)",
+            isr.join(","),
+            proposal.leader_epoch,
+            late.join(" and ")
+        );
+        match is_detailed {
+            true => tracing::warn!("{line}"),
+            false => tracing::debug!("{line}"),
+        }
+    }
+
+    fn log_other_shrinks(&self) {
+        let shrinks = std::mem::take(&mut self.in_sync_changes.lock().shrinks);
+        if let Some(rest) = shrinks.rest() {
+            tracing::warn!(
+                "also requested an ISR shrink for {rest}: followers not caught up for {} ms \
+                 (replica.lag.time.max.ms)",
+                self.config.replication.lag_time_max_ms
+            );
         }
     }
 

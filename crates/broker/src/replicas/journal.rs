@@ -107,13 +107,13 @@ impl DirJournal {
     /// What it is at, and how long ago its last checkpoint began. Its lock may be held over a sync, which is not awaited.
     pub(super) fn told(&self) -> (&'static str, Option<Duration>) {
         let Some(state) = self.state.try_lock_for(Duration::from_millis(10)) else {
-            return ("being written", None);
+            return ("write in progress", None);
         };
         let words = match (&state.journal, state.work) {
-            (None, _) if state.refused.is_some() => "none, for want of room or descriptors",
-            (None, _) => "none is needed yet",
+            (None, _) if state.refused.is_some() => "not created: not enough disk space or file descriptors",
+            (None, _) => "not needed yet",
             (Some(_), Work::Waiting) => "in use",
-            (Some(_), Work::WritingBack | Work::SyncingFiles) => "in use, at a checkpoint",
+            (Some(_), Work::WritingBack | Work::SyncingFiles) => "in use, checkpoint in progress",
         };
         (words, state.checkpointed.map(|at| at.elapsed()))
     }
@@ -257,7 +257,7 @@ impl HostedDir {
     /// The thread behind the journal; it ends after [`HostedDir::stop_journal`].
     pub(super) fn follow_journal(&self) {
         if let Err(error) = self.checkpoint_until_stopped() {
-            self.fail(&format!("journal: {error}"));
+            self.fail(&format!("journal checkpoint: {error}"));
         }
         // They hold the directory.
         self.journal.state.lock().to_flush.clear();
@@ -345,7 +345,7 @@ impl HostedDir {
                 return;
             }
             if let Err(error) = part.write_back() {
-                self.fail(&format!("sync: {error}"));
+                self.fail(&format!("fsync: {error}"));
             }
         }
     }

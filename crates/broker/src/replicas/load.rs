@@ -237,8 +237,8 @@ fn load_dir(
 
 fn journal_left(repairs: &mut Repairs, dir: &Path) -> Replayed {
     repairs.tell(format!(
-        "the journal in {} is kept under names that end in .damaged: `gracchus log dump` shows what it has; \
-         send again what is missing, and remove the files when nobody needs them",
+        "the damaged journal in {} was saved as *.damaged files; inspect them with `gracchus log dump`, \
+         produce any missing records again, then delete the files",
         dir.display()
     ));
     Replayed::InPart
@@ -271,7 +271,7 @@ impl DirLoad<'_> {
             (Ok(hosted), _) => hosted?,
             (Err(error), Some(_)) => self.offline(partition, self.last_shutdown.shutdown, &error),
             (Err(error), None) => {
-                tracing::warn!("{error}; the folder is not served, remove it when nobody needs it");
+                tracing::warn!("{error}; ignoring this directory; delete it if it is not needed");
                 return None;
             }
         };
@@ -303,7 +303,7 @@ impl DirLoad<'_> {
             // Seen to before.
             FolderKind::Future => return Ok(None),
             FolderKind::Stray => {
-                tracing::warn!("{path} is not served; remove it when nobody needs it");
+                tracing::warn!("ignoring stray partition directory {path}; delete it if it is not needed");
                 return Ok(None);
             }
         }
@@ -345,8 +345,8 @@ impl DirLoad<'_> {
         let log_dir = self.dir.log_dir();
         log_dir.leave_unopened(partition.clone(), self.last_shutdown.shutdown);
         self.tell(format!(
-            "{partition} is offline: {why}; if these are its records, write the lines `version: 0` and \
-             `topic_id: {topic_id}` there and start again"
+            "{partition} is offline: {why}; if the directory belongs to this partition, write the lines \
+             `version: 0` and `topic_id: {topic_id}` to partition.metadata and restart"
         ));
         Ok(Some(Hosted::Offline))
     }
@@ -400,7 +400,8 @@ impl DirLoad<'_> {
             .retire_folder(&folder.path, FolderKind::Stray, unique())
             .map_err(OpenError::at(&folder.path))?;
         tracing::warn!(
-            "{} is no partition of this broker: kept as {}, remove it when nobody needs it",
+            "stray partition directory {} is not assigned to this broker; renamed to {}; delete it if it is \
+             not needed",
             folder.path.display(),
             retired.display()
         );
@@ -420,7 +421,8 @@ impl DirLoad<'_> {
         if end < high_watermark {
             // Rule 106: clients may have seen these records.
             let what = format!(
-                "{partition} ends at {end} but was committed up to {high_watermark}: records are lost"
+                "{partition}: log end offset is {end}, below the high watermark {high_watermark}; committed \
+                 records are lost"
             );
             self.tell_lacking(topic_id, partition.partition, what);
             if config.durability == Durability::Fsync && self.journal.is_present() {
@@ -429,8 +431,8 @@ impl DirLoad<'_> {
             }
         } else if self.journal.is_in_part() {
             let what = format!(
-                "{partition} ends at {end}: whatever was acknowledged behind that was in the damaged journal only, and \
-                 is lost"
+                "{partition}: log end offset is {end}; any records acknowledged after it were only in the \
+                 damaged journal and are lost"
             );
             self.tell_lacking(topic_id, partition.partition, what);
         }
@@ -448,7 +450,8 @@ impl DirLoad<'_> {
         self.files.take().map_err(OpenError::at(&folder.path))?;
         if self.dir.log_dir().note_file_system_of(&folder.path) {
             tracing::info!(
-                "{partition} is on another file system than its log directory: files are synced one by one"
+                "{partition} is on a different file system than its log directory; its files are synced \
+                 individually"
             );
         }
         let journal = self.journal.rows(key);
@@ -485,8 +488,8 @@ impl DirLoad<'_> {
         // Below the checkpointed high watermark the caller reports the loss. That checkpoint may be seconds old.
         if report.damaged_at == Some(log.log_end_offset()) && log.log_end_offset() >= high_watermark {
             let what = format!(
-                "{partition} is truncated to offset {}, where a batch is damaged: acknowledged records may be lost \
-                 on this replica; check the disk",
+                "{partition}: truncated to offset {} at a corrupt batch; acknowledged records may be lost on \
+                 this replica; check the disk",
                 log.log_end_offset()
             );
             self.tell_lacking(key.topic_id, partition.partition, what);
@@ -660,7 +663,7 @@ mod tests {
             "the damaged record is cut off"
         );
         let left = fixture.replicas().repairs()[0].left.join("\n");
-        let lost = "orders-0 ends at 1 but was committed up to 2";
+        let lost = "orders-0: log end offset is 1, below the high watermark 2";
         assert!(left.contains(lost), "{left}");
         let topic_id = fixture.replicas().topics().by_name("orders").unwrap().id;
         assert_eq!(
@@ -713,7 +716,7 @@ mod tests {
         assert!(
             left.len() == 1
                 && left[0].starts_with("6 partitions")
-                && left[0].contains("may have 16 files open"),
+                && left[0].contains("the open file limit is 16,"),
             "{left:?}"
         );
         fixture.close();

@@ -20,6 +20,7 @@ mod home;
 mod in_sync;
 mod journal;
 mod load;
+mod log_summary;
 mod moving;
 mod open_transactions;
 mod partition;
@@ -73,7 +74,7 @@ pub use facts::DirFacts;
 pub(crate) use fetch::{
     Asker, FetchAnswer, FetchKey, FetchLimits, PartitionAnswer, PartitionError, Reads, Round, SessionOwner,
 };
-pub(crate) use follow::Cut;
+pub(crate) use follow::{Cut, Truncations};
 #[cfg(test)]
 pub(crate) use in_sync::AlterPartitionAnswered;
 pub(crate) use in_sync::AskController;
@@ -141,10 +142,10 @@ pub enum ReplicasError {
     #[error(transparent)]
     Open(#[from] OpenError),
     /// The system gives no thread.
-    #[error("no thread could be started: {0}")]
+    #[error("cannot start a thread: {0}")]
     Thread(#[from] std::io::Error),
     /// One partition in two directories.
-    #[error("{partition} lies in both {first} and {second}: remove the older one")]
+    #[error("duplicate directories for {partition} in {first} and {second}; delete the older one")]
     Twice {
         /// The partition.
         partition: TopicPartition,

@@ -75,7 +75,7 @@ impl HostedPartition {
                 error,
             }) => self.tell_of_damage(*segment, *position, error),
             Some(ReadError::Misplaced { segment, position }) => {
-                self.tell_of_damage(*segment, *position, &"offsets do not rise");
+                self.tell_of_damage(*segment, *position, &"offsets are not increasing");
             }
             _ => {}
         }

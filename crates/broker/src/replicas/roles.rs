@@ -14,6 +14,7 @@ use storage::{FolderKind, JournalKey, Log, LogPlace, OpenError};
 use super::Replicas;
 use super::dir::{HostedDir, is_out_of_space};
 use super::load::{is_replica, topic_config, unique};
+use super::log_summary::Burst;
 use super::partition::HostedPartition;
 use super::syncer::sync_now;
 use super::table::Hosted;
@@ -326,7 +327,7 @@ impl Replicas {
                 None
             }
             Err(error) => {
-                tracing::error!("{partition} cannot be made: {error}");
+                tracing::error!("{partition}: cannot create the log: {error}");
                 None
             }
         }
@@ -345,8 +346,9 @@ impl Replicas {
             Some(_) if self.has_lost_dir(job.partition) => {
                 let (topic, index) = (&job.topic.name, job.index);
                 tracing::warn!(
-                    "the directory of {topic}-{index} is gone: it is copied once another broker leads. If none has it any \
-                     more, `gracchus config set --topic {topic} unclean.leader.election.enable=true` begins it empty"
+                    "{topic}-{index}: the log directory of this replica is lost; the replica is rebuilt once \
+                     another broker is the leader; if no replica is left, recreate the partition empty with \
+                     `gracchus config set --topic {topic} unclean.leader.election.enable=true`"
                 );
                 None
             }
@@ -440,14 +442,19 @@ impl Replicas {
             }
         });
         self.retire(removed.iter().map(|(_, _, hosted)| hosted));
+        let mut deleted = Burst::default();
         for (topic, index, hosted) in &removed {
-            tracing::info!(
-                "{}-{index} was reassigned; deleting the local replica",
-                topic.name
-            );
+            let name = format!("{}-{index}", topic.name);
+            match deleted.admits(&name) {
+                true => tracing::info!("{name} was reassigned; deleting the local replica"),
+                false => tracing::debug!("{name} was reassigned; deleting the local replica"),
+            }
             self.unhosted.lock().remove(&(topic.id, *index));
             self.misplaced.lock().remove(&(topic.id, *index));
             self.set_unopened_aside(&topic.name, *index, hosted);
+        }
+        if let Some(rest) = deleted.rest() {
+            tracing::info!("also deleting the local replicas of {rest} after reassignment");
         }
     }
 
@@ -464,7 +471,8 @@ impl Replicas {
             let path = log_dir.partition_path(&partition);
             match log_dir.retire_folder(&path, FolderKind::Stray, unique()) {
                 Ok(kept) => tracing::warn!(
-                    "{partition} was deleted or made anew while it was offline: kept as {}, remove it when nobody needs it",
+                    "{partition} was deleted or recreated while it was offline; its old directory was \
+                     renamed to {}; delete it if it is not needed",
                     kept.display()
                 ),
                 Err(error) => dir.write_failed(&partition, &error),

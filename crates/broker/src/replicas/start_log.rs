@@ -20,7 +20,7 @@ impl Replicas {
             let path = dir.log_dir().path().display();
             let partitions = counted(dir.member_count(), "partition");
             let left = match opened.last_shutdown.shutdown {
-                _ if dir.member_count() == 0 => "nothing to open",
+                _ if dir.member_count() == 0 => "nothing to load",
                 Shutdown::Clean => "opened after a clean shutdown",
                 Shutdown::Unclean => "recovered after an unclean shutdown",
             };
@@ -30,8 +30,30 @@ impl Replicas {
                 .map_or_else(String::new, |(_, free)| format!(", {} free", in_units(free)));
             tracing::info!("{path}: {partitions}, {left}{room}");
         }
-        tracing::info!("log directories opened in {} ms", took.as_millis());
+        self.log_totals(opened, took.as_millis());
         self.log_offline();
+    }
+
+    fn log_totals(&self, opened: &[OpenedDir], took_ms: u128) {
+        let (mut loaded, mut recovered) = (0, 0);
+        for (dir, opened) in self.dirs.iter().zip(opened).filter(|(dir, _)| !dir.is_failed()) {
+            loaded += dir.member_count();
+            if opened.last_shutdown.shutdown == Shutdown::Unclean {
+                recovered += dir.member_count();
+            }
+        }
+        if recovered == 0 {
+            tracing::info!("loaded {} in {took_ms} ms", counted(loaded, "partition"));
+            return;
+        }
+        let truncated: u64 = self.repairs().iter().map(|it| it.cut_bytes).sum();
+        let replayed: u64 = self.repairs().iter().map(|it| it.replayed_bytes).sum();
+        tracing::info!(
+            "unclean shutdown: recovered {} in {took_ms} ms, truncated {}, replayed {} from the journal",
+            counted(recovered, "partition"),
+            counted(truncated, "byte"),
+            counted(replayed, "byte")
+        );
     }
 
     fn log_offline(&self) {
@@ -48,7 +70,7 @@ impl Replicas {
         };
         offline.truncate(NAMED);
         let named = offline.join(", ");
-        tracing::error!("clients are refused at partitions that are offline: {named}{more}");
+        tracing::error!("offline replicas on this broker: {named}{more}; requests for them are rejected");
     }
 }
 

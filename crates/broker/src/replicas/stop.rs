@@ -33,7 +33,10 @@ impl Replicas {
                 close_dir(dir, threads).and_then(|()| dir.log_dir().mark_clean_shutdown(broker_epoch));
             if let Err(error) = closed {
                 let path = dir.log_dir().path().display();
-                tracing::error!("{path} is not left in order, the next start repairs it: {error}");
+                tracing::error!(
+                    "unclean shutdown of log directory {path}: {error}; log recovery will run at the next \
+                     startup"
+                );
             }
         }
         self.dirs.iter().for_each(|dir| dir.forget_members());

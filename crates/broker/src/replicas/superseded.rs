@@ -56,8 +56,10 @@ pub(super) fn superseded(
         if is_there.is_none() && is_one_away && known.leader.is_none_or(|leader| leader == node) {
             return Err(OpenError::Content {
                 path: folder.path.display().to_string(),
-                what: "it may be the only log of its partition, or an older one than that in a log directory which is out of \
-                       use: bring that back, or take it off log.dirs if it is gone for good, and restart this broker"
+                what:
+                    "cannot determine whether this is the partition's current log, because a newer one may \
+                     be in an offline log directory; restore that directory, or remove it from log.dirs if \
+                     it is permanently lost, and restart this broker"
                     .to_owned(),
             });
         }

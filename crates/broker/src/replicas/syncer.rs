@@ -172,7 +172,7 @@ impl HostedDir {
         match self.sync_by_journal(dirty) {
             Ok(Journaled::But(others)) => self.sync_files(&others),
             Ok(Journaled::Not) => self.sync_files(dirty),
-            Err(error) => self.fail(&format!("journal: {error}")),
+            Err(error) => self.fail(&format!("journal write: {error}")),
         }
     }
 
@@ -195,7 +195,7 @@ impl HostedDir {
             self.sync_each(dirty)
         };
         if let Err(error) = synced {
-            self.fail(&format!("sync: {error}"));
+            self.fail(&format!("fsync: {error}"));
         }
     }
 
@@ -260,7 +260,7 @@ impl HostedDir {
             false => self.sync_with_spare(&partitions),
         };
         if let Err(error) = synced {
-            self.fail(&format!("sync: {error}"));
+            self.fail(&format!("fsync: {error}"));
         }
     }
 

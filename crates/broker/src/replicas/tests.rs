@@ -734,7 +734,7 @@ fn committed_records_behind_a_damaged_one_are_cut_off_after_a_crash_and_kept_for
     );
     let said = fixture.replicas().repairs()[0].left.join("\n");
     assert!(
-        said.contains("bytes were cut off although clients were told of them"),
+        said.contains("bytes that include committed records"),
         "{said}"
     );
     assert!(
@@ -846,7 +846,7 @@ fn a_partition_in_two_directories_and_assigned_to_neither_is_an_error_that_names
         std::fs::copy(entry.path(), to.join(entry.file_name())).unwrap();
     }
     let error = fixture.open().unwrap_err().to_string();
-    assert!(error.contains("orders-0 lies in both"), "{error}");
+    assert!(error.contains("duplicate directories for orders-0"), "{error}");
 }
 
 #[test]

@@ -37,7 +37,7 @@ pub(crate) fn join_all(threads: impl IntoIterator<Item = JoinHandle<()>>) {
     for thread in threads {
         let name = thread.thread().name().unwrap_or_default().to_owned();
         if thread.join().is_err() {
-            tracing::error!("the thread `{name}` ended in a panic");
+            tracing::error!("thread `{name}` panicked");
         }
     }
 }

@@ -84,8 +84,9 @@ impl Direction {
         };
         if !self.has_told_outrun.swap(figures.is_outrun, Ordering::Relaxed) && figures.is_outrun {
             tracing::warn!(
-                "partitions that move {} are written faster than they may be copied, and do not arrive while that \
-                 lasts: raise reassignment.max.bytes.per.second, or cancel some moves",
+                "reassignments cannot catch up: their partitions are written faster than the {}bound \
+                 replication throttle allows; raise reassignment.max.bytes.per.second, or cancel some \
+                 reassignments",
                 self.name
             );
         }

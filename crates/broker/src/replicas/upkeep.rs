@@ -147,7 +147,7 @@ impl Replicas {
                 // Somebody was faster who needed the room.
                 Err(error) if error.kind() == std::io::ErrorKind::NotFound => {}
                 Err(error) => {
-                    dir.write_problem(&format!("removal of {}", path.display()), &error);
+                    dir.write_problem(&format!("deletion of {}", path.display()), &error);
                     // What lacked may be there at the next tick.
                     if !dir.is_failed() {
                         self.upkeep.remove_later(dir, path, 0);
@@ -267,7 +267,7 @@ impl HostedDir {
         match partition.delete_old_segments(now_ms) {
             Ok(0) => {}
             Ok(count) => {
-                tracing::info!("{name}: {count} old segments deleted");
+                tracing::info!("{name}: retention deleted {count} segment(s)");
                 // Their files go once what the log keeps is durable.
                 self.flush_soon([partition.clone()]);
                 partition.look_after();
@@ -276,7 +276,7 @@ impl HostedDir {
             Err(_) if partition.is_gone() => {}
             Err(ReadError::Disk(error)) => return Err(error),
             // The others are still looked after.
-            Err(error) => tracing::error!("retention of {name}: {error}"),
+            Err(error) => tracing::error!("{name}: retention failed: {error}"),
         }
         Ok(())
     }
@@ -330,7 +330,7 @@ impl HostedPartition {
         match learn().or_else(|_| learn()) {
             Err(error @ (ReadError::Corrupt { segment, .. } | ReadError::Unreadable { segment, .. })) => {
                 tracing::error!(
-                    "retention by time of {}: {error}; check the disk",
+                    "{}: time-based retention failed: {error}; check the disk",
                     self.topic_partition()
                 );
                 self.suspect(segment);

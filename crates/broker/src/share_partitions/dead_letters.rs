@@ -95,16 +95,21 @@ pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>) -> Infall
             }
             Err(Unwritten::TooLarge) if copying == Copying::KeyAndValue => {
                 if let Some(left_out) = UNCOPIED.permit() {
-                    tracing::warn!(?group, %partition, left_out, "a record is larger than max.message.bytes of {topic}: its dead letter only says where it is");
+                    tracing::warn!(?group, %partition, left_out,
+                        "a record exceeds max.message.bytes of dead-letter topic {topic}; writing its \
+                         dead-letter record without key and value");
                 }
                 may_copy = false;
                 continue;
             }
-            Err(Unwritten::TooLarge) => "its max.message.bytes is too small for a letter".to_owned(),
+            Err(Unwritten::TooLarge) =>
+                "its max.message.bytes is too small for a dead-letter record".to_owned(),
             Err(Unwritten::Because(why)) => why,
         };
         if let Some(left_out) = KEPT.permit() {
-            tracing::warn!(?group, %partition, left_out, "records that the group has given up are kept, and hold it back, until the dead-letter topic {topic} takes them: {why}");
+            tracing::warn!(?group, %partition, left_out,
+                "cannot write to dead-letter topic {topic}: {why}; retrying; the share group cannot advance \
+                 past these records until then");
         }
         sleep(pause).await;
         pause = LONGEST_PAUSE.min(pause * 2);
@@ -133,7 +138,9 @@ async fn write(
         && let Some(left_out) = GONE.permit()
     {
         let (group, partition) = (&share.group, share.log.topic_partition());
-        tracing::warn!(?group, %partition, left_out, "{without_record} dead letters in {topic} have neither key nor value: their records were deleted before, or cannot be read");
+        tracing::warn!(?group, %partition, left_out,
+            "wrote {without_record} record(s) to dead-letter topic {topic} without key and value: the source \
+             records were deleted or are unreadable");
     }
     let count = offsets.iter().map(|range| range.end.abs_diff(range.start)).sum();
     Metrics::add(&node.share_partitions().counts.letters, count);
@@ -146,7 +153,7 @@ async fn target(node: &Arc<Node>, name: &Arc<str>, source_index: i32) -> Result<
     if !name.starts_with(&config.dead_letter_prefix) {
         let prefix = config.dead_letter_prefix;
         return Err(format!(
-            "its name does not begin with errors.deadletterqueue.topic.name.prefix={prefix}"
+            "its name does not start with errors.deadletterqueue.topic.name.prefix={prefix}"
         ));
     }
     if config.makes_dead_letter_topics && node.metadata.image().topics.by_name(name).is_none() {
@@ -154,10 +161,10 @@ async fn target(node: &Arc<Node>, name: &Arc<str>, source_index: i32) -> Result<
     }
     let image = node.metadata.image();
     let topic = image.topics.by_name(name);
-    let topic = topic.ok_or_else(|| format!("there is no such topic; create it with {ENABLED}=true"))?;
+    let topic = topic.ok_or_else(|| format!("the topic does not exist; create it with {ENABLED}=true"))?;
     let enabled = image.configs.topic(name).get(ENABLED);
     if !enabled.is_some_and(|text| text.trim().eq_ignore_ascii_case("true")) {
-        return Err(format!("it is not meant for that; set {ENABLED}=true on it"));
+        return Err(format!("it is not enabled as a dead-letter topic; set {ENABLED}=true on it"));
     }
     let count = i32::try_from(topic.partition_count()).unwrap_or(i32::MAX);
     let index = source_index.checked_rem(count).unwrap_or(0);
@@ -190,12 +197,12 @@ async fn create(node: &Arc<Node>, name: &Arc<str>) -> Result<(), String> {
     };
     let answer = ask_controller::<CreateTopics>(node, PATIENCE, |_| request).await;
     for topic in answer
-        .map_err(|error| format!("it cannot be made: {error}"))?
+        .map_err(|error| format!("topic creation failed: {error}"))?
         .topics
     {
         if topic.error_code != 0 && topic.error_code != ErrorCode::TopicAlreadyExists.code() {
             return Err(format!(
-                "it cannot be made: {}",
+                "topic creation failed: {}",
                 words(topic.error_code, topic.error_message.as_deref())
             ));
         }
@@ -230,7 +237,7 @@ async fn produce(node: &Arc<Node>, target: Target, batch: Bytes) -> Result<(), U
         .responses
         .first()
         .and_then(|topic| topic.partition_responses.first());
-    let partition = partition.ok_or_else(|| "the answer of its leader names no partition".to_owned())?;
+    let partition = partition.ok_or_else(|| "the Produce response contains no partition".to_owned())?;
     match ErrorCode::from_code(partition.error_code) {
         Some(ErrorCode::None) => Ok(()),
         Some(ErrorCode::MessageTooLarge | ErrorCode::RecordListTooLarge) => Err(Unwritten::TooLarge),

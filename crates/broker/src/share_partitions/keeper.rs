@@ -284,7 +284,7 @@ fn told(share: &LedShare, what: &str, refused: StateRefused) -> Refusal {
         _ => ErrorCode::UnknownServerError,
     };
     let why = refused.message.as_deref().unwrap_or(refused.code.name());
-    let why = format!("the state of the share group cannot be {what}: {why}");
+    let why = format!("the share group state cannot be {what}: {why}");
     if let Some(left_out) = FAILURES.permit() {
         let partition = share.log.topic_partition();
         tracing::warn!(group = ?share.group, %partition, left_out, "{why}");

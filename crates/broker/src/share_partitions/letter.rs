@@ -120,7 +120,7 @@ impl Originals<'_> {
 
     fn read_batch(&mut self, offset: i64) -> Result<(), String> {
         self.records = None;
-        let unreadable = |error: &dyn std::fmt::Display| format!("offset {offset} cannot be read: {error}");
+        let unreadable = |error: &dyn std::fmt::Display| format!("cannot read offset {offset}: {error}");
         let bytes = match self.log.read_log(Offset(offset), 1) {
             Ok(fetched) => fetched.records.to_bytes().map_err(|error| unreadable(&error))?,
             Err(FetchRefused::OutOfRange(_)) => return Ok(()),

@@ -289,7 +289,7 @@ impl SharePartitions {
             Some(older) => older.end(Refusal::NOT_LEADER),
             None if table.count >= SHARE_PARTITIONS_MAX => {
                 let why =
-                    format!("this broker has {SHARE_PARTITIONS_MAX} share partitions, and takes no more");
+                    format!("this broker has reached its limit of {SHARE_PARTITIONS_MAX} share partitions");
                 return Err(Refusal::new(ErrorCode::UnknownServerError, why));
             }
             None => table.count += 1,
@@ -386,7 +386,7 @@ fn log_of(node: &Node, id: PartitionId) -> Result<Arc<HostedPartition>, Refusal>
         Some(Hosted::Online(log)) => Ok(log.clone()),
         Some(Hosted::Offline) => Err(Refusal::new(
             ErrorCode::KafkaStorageError,
-            "its log directory is offline",
+            "the log directory of the partition is offline",
         )),
         None => Err(Refusal::NOT_LEADER),
     }

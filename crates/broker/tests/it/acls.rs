@@ -218,13 +218,13 @@ fn rules_hold_from_their_answer_on_outlast_a_restart_and_are_audited() {
     assert_eq!(
         lines(&[
             "User:admin",
-            "made the ACL ALLOW User:bob from * READ on TOPIC:LITERAL:t"
+            "created ACL ALLOW User:bob from * READ on TOPIC:LITERAL:t"
         ]),
         1,
         "{log}"
     );
     assert_eq!(
-        lines(&["User:admin", "removed the ACL ALLOW User:alice"]),
+        lines(&["User:admin", "deleted ACL ALLOW User:alice"]),
         1,
         "{log}"
     );

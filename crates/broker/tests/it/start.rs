@@ -99,7 +99,7 @@ fn a_directory_that_another_process_has() {
     let node = Node::start(&[]);
     error_of(
         config(&node.dir().join("data"), &[]),
-        "in use by another broker; stop that one",
+        "in use by another broker; stop that broker",
     );
     node.assert_alive();
 }
@@ -112,7 +112,7 @@ fn a_directory_of_another_node() {
     let before = content(&dir);
     error_of(
         config(&dir, &[("node.id", "2")]),
-        "belongs to node 1, this is node 2",
+        "belongs to node 1, but this is node 2",
     );
     assert_eq!(content(&dir), before);
 }
@@ -125,7 +125,7 @@ fn a_directory_that_cannot_be_used() {
     let error = error_of(config(&file, &[]), &file.display().to_string());
     let told = error.to_string();
     assert!(
-        told.contains("; name directories that this user may write to: log.dirs"),
+        told.contains("; set log.dirs (or --data-dir of `gracchus dev`) to directories that this user"),
         "{told}"
     );
     assert_eq!(std::fs::read(&file).unwrap(), b"not a directory");
@@ -260,7 +260,7 @@ fn a_directory_that_cannot_be_used_leaves_the_others_served_and_comes_back() {
     std::fs::remove_dir_all(&c).unwrap();
     std::fs::create_dir(&c).unwrap();
     std::fs::copy(b.join("meta.properties"), c.join("meta.properties")).unwrap();
-    error_of(config, "one is a copy");
+    error_of(config, "remove the duplicate");
 }
 
 #[test]
@@ -269,7 +269,7 @@ fn a_node_does_not_start_without_its_metadata() {
     std::fs::rename(&a, a.with_extension("aside")).unwrap();
     error_of(
         config.clone(),
-        "a has no meta.properties, and other directories of this node have",
+        "a has no meta.properties, but other directories of this node do",
     );
     for dir in [b, c] {
         std::fs::remove_dir_all(dir).unwrap();

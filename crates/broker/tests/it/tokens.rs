@@ -217,12 +217,12 @@ fn the_audit_log_names_the_tokens_users_and_topics_that_were_changed() {
     node.stop();
     let log = std::fs::read_to_string(&file).unwrap();
     for change in [
-        format!("made the token {} of User:ann", &*made.token_id).as_str(),
-        format!("set the end of the token {} to ", &*made.token_id).as_str(),
+        format!("created delegation token {} for User:ann", &*made.token_id).as_str(),
+        format!("set the expiry timestamp of delegation token {} to ", &*made.token_id).as_str(),
         "set a SCRAM credential of eve",
         "removed a SCRAM credential of eve",
-        "made the topic t",
-        "deleted the topic t",
+        "created topic t",
+        "deleted topic t",
     ] {
         assert_eq!(log.matches(change).count(), 1, "{change} in {log}");
     }

@@ -248,7 +248,7 @@ fn a_node_keeps_what_zookeeper_has_forgotten_and_joins_no_quorum_with_it() {
     // As whatever supervises a node would.
     for _ in 0..2 {
         let said = server.refusal("1", node.dir(), "/a/b");
-        assert!(said.contains("restored from an old copy"), "{said}");
+        assert!(said.contains("restored from an old backup"), "{said}");
     }
     let alone = [("node.id", "1"), ("controller.quorum.voters", "1@127.0.0.1:9")];
     let config = NodeConfig::from_properties(testkit::settings_in(&node.dir().join("data"), &alone));
@@ -256,7 +256,7 @@ fn a_node_keeps_what_zookeeper_has_forgotten_and_joins_no_quorum_with_it() {
         .map(Broker::stop)
         .unwrap_err()
         .to_string();
-    assert!(said.contains("belongs to a cluster on ZooKeeper"), "{said}");
+    assert!(said.contains("belongs to a ZooKeeper-mode cluster"), "{said}");
 }
 
 #[test]

@@ -37,7 +37,7 @@ impl JournalContent {
             self.legacy.push(file.name);
             let Some(first) = file.reader.expected else {
                 if !file.is_blank().map_err(in_file(file.name))? {
-                    self.damage.push(format!("{} is damaged at its start", file.name));
+                    self.damage.push(format!("{} has a corrupt header", file.name));
                 }
                 continue;
             };

@@ -21,29 +21,29 @@ fn overwrite(world: &World, index: usize, range: std::ops::Range<usize>, byte: u
 
 /// What may become of one of the two files, and what is said of it.
 const HAPPENINGS: [(&str, Happening); 8] = [
-    ("is damaged at its start", |world, index| {
+    ("has a corrupt header", |world, index| {
         overwrite(world, index, 0..PAGE as usize, 0)
     }),
-    ("is damaged at its start", |world, index| {
+    ("has a corrupt header", |world, index| {
         overwrite(world, index, 0..4 * PAGE as usize, 0)
     }),
-    ("is damaged at its start", |world, index| {
+    ("has a corrupt header", |world, index| {
         overwrite(world, index, 0..4 * PAGE as usize, 0xa5)
     }),
     ("is missing", |world, index| {
         world.disk.remove_file(&file(index)).unwrap()
     }),
-    ("has 0 bytes, not the 16384", |world, index| {
+    ("has 0 bytes, expected 16384", |world, index| {
         replace(world, index, b"")
     }),
-    ("has 12288 bytes, not the 16384", |world, index| {
+    ("has 12288 bytes, expected 16384", |world, index| {
         let short = content(world, index)[..3 * PAGE as usize].to_vec();
         replace(world, index, &short);
     }),
-    ("is a copy of", |world, index| {
+    ("is a duplicate of", |world, index| {
         replace(world, index, &content(world, 1 - index))
     }),
-    ("is of another journal", |world, index| {
+    ("belongs to another journal", |world, index| {
         let disk = SimDisk::new(5);
         disk.create_dir_all(dir()).unwrap();
         Journal::create(&disk, dir(), BYTES, ENTROPY / 2).unwrap();
@@ -120,7 +120,7 @@ fn an_older_copy_of_a_file_is_told() {
         }
         assert_eq!(world.content().damage(), [""; 0]);
         replace(&world, index, &older);
-        let expected = format!("{name} is an older copy of what it was");
+        let expected = format!("{name} is an outdated version of the file");
         assert_eq!(world.content().damage().first(), Some(&expected));
     }
 }
@@ -143,7 +143,7 @@ fn the_end_of_a_file_that_another_follows_is_missed() {
     assert_eq!(world.bases(), [0, 3, 4]);
     assert_eq!(
         world.content().damage(),
-        ["gracchus-journal-a lacks its last 2 entries"]
+        ["gracchus-journal-a is missing its last 2 entries"]
     );
 }
 

@@ -40,7 +40,7 @@ fn records_that_a_checkpoint_makes_vanish_are_told_of() {
     assert_eq!(log.log_end_offset(), Offset(99_999));
     assert_eq!(
         report.first_fault.unwrap(),
-        "it begins at 99999 by its checkpoint: records 0 to 40 are removed"
+        "the checkpointed log start offset 99999 is past the log end offset; deleted offsets 0 to 40"
     );
     drop(log);
     // Once is enough: nothing is removed the next time.

@@ -152,7 +152,7 @@ fn a_lost_segment_ends_the_log_unless_compaction_may_have_left_the_gap() {
             assert_eq!((report.removed_segments, log.log_end_offset()), (0, Offset(40)));
         } else {
             assert_eq!(contents(&log), expected[..base]);
-            assert!(report.first_fault.unwrap().contains("does not join"));
+            assert!(report.first_fault.unwrap().contains("is not contiguous"));
         }
     }
 }
@@ -293,7 +293,7 @@ fn rule_120_a_damaged_swap_is_told_of_and_replaces_nothing() {
     disk.write(&swap, &[0; 200]).unwrap();
     let refused = super::support::try_reopen(&disk, small(), Shutdown::Unclean, end);
     let told = refused.map(drop).unwrap_err().to_string();
-    assert!(told.contains("0.log.swap is damaged at byte 0"), "{told}");
+    assert!(told.contains("0.log.swap is corrupt at byte 0"), "{told}");
     disk.remove_file(&swap).unwrap();
     let (log, _) = reopen(&disk, small(), Shutdown::Unclean, end);
     assert_eq!(contents(&log), expected);

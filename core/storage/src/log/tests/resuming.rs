@@ -221,7 +221,7 @@ fn a_cut_that_meets_damage_which_no_start_has_read_does_not_go_on_with_a_gap() {
     disk.flip_bit(&path(LOG), damaged.position + 16, 2).unwrap();
     let error = log.truncate_to(Offset(290), NOW).unwrap_err().to_string();
     assert!(
-        error.contains("is damaged at offset 10") && log.is_offline(),
+        error.contains("is corrupt at offset 10") && log.is_offline(),
         "{error}"
     );
     assert_eq!(recovered(&disk, 290).0.log_end_offset(), Offset(10));

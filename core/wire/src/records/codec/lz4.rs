@@ -67,7 +67,7 @@ impl Decoder {
         if self.ended {
             return Ok(false);
         }
-        let cut_off = |_| broken("a frame is cut off");
+        let cut_off = |_| broken("truncated frame");
         let mut cursor = Cursor::new(&self.rest);
         let word = cursor.u32_little_endian().map_err(cut_off)?;
         if word == 0 {
@@ -75,22 +75,22 @@ impl Decoder {
             if self.frame.content_checksum
                 && cursor.u32_little_endian().map_err(cut_off)? != self.content.finish_32()
             {
-                return Err(broken("the checksum of the content is wrong"));
+                return Err(broken("content checksum mismatch"));
             }
             if cursor.remaining() > 0 {
-                return Err(broken("bytes follow the frame"));
+                return Err(broken("trailing bytes after the frame"));
             }
             return Ok(false);
         }
         let length = usize::try_from(word & !STORED_BLOCK).unwrap_or(usize::MAX);
         if length > self.frame.block_size {
-            return Err(broken("a block is larger than the frame allows"));
+            return Err(broken("block exceeds the frame's maximum block size"));
         }
         let block = cursor.take(length).map_err(cut_off)?;
         if self.frame.block_checksums
             && cursor.u32_little_endian().map_err(cut_off)? != XxHash32::oneshot(0, block)
         {
-            return Err(broken("the checksum of a block is wrong"));
+            return Err(broken("block checksum mismatch"));
         }
         let written = unpack_block(room, block, word & STORED_BLOCK != 0, self.frame.block_size)?;
         if self.frame.content_checksum {
@@ -104,22 +104,22 @@ impl Decoder {
 }
 
 fn read_frame(cursor: &mut Cursor<'_>, check: HeaderChecksum) -> Result<Frame, CodecError> {
-    let cut_off = |_| broken("the header of the frame is cut off");
+    let cut_off = |_| broken("truncated frame header");
     if cursor.u32_little_endian().map_err(cut_off)? != MAGIC {
-        return Err(broken("no frame begins here"));
+        return Err(broken("invalid frame magic number"));
     }
     let descriptor = cursor.rest();
     let flags = byte(cursor).map_err(cut_off)?;
     let block = byte(cursor).map_err(cut_off)?;
     if flags & VERSION_MASK != VERSION || flags & RESERVED != 0 || block & 0x8f != 0 {
-        return Err(broken("the frame uses what is not supported"));
+        return Err(broken("unsupported frame version or flags"));
     }
     if flags & INDEPENDENT_BLOCKS == 0 {
-        return Err(broken("blocks depend on one another, which Kafka does not read"));
+        return Err(broken("dependent blocks are not supported by Kafka"));
     }
     let block_size = match block >> 4 {
         code @ 4..=7 => 1usize << (8 + 2 * u32::from(code)),
-        _ => return Err(broken("the frame has no valid block size")),
+        _ => return Err(broken("invalid block size")),
     };
     if flags & CONTENT_SIZE != 0 {
         cursor.take(8).map_err(cut_off)?;
@@ -128,7 +128,7 @@ fn read_frame(cursor: &mut Cursor<'_>, check: HeaderChecksum) -> Result<Frame, C
     let hash = XxHash32::oneshot(0, descriptor.get(..covered).unwrap_or_default());
     let checksum = byte(cursor).map_err(cut_off)?;
     if check == HeaderChecksum::Verified && hash.to_le_bytes().get(1) != Some(&checksum) {
-        return Err(broken("the checksum of the header is wrong"));
+        return Err(broken("header checksum mismatch"));
     }
     Ok(Frame {
         block_size,

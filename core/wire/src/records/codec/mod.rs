@@ -113,10 +113,10 @@ impl Compression {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// No codec has this id.
-    #[error("there is no compression codec {0}")]
+    #[error("unknown compression codec {0}")]
     UnknownCodec(i8),
     /// The data is not what the codec writes.
-    #[error("broken {codec} data: {what}")]
+    #[error("corrupt {codec} data: {what}")]
     Broken {
         /// The codec's name.
         codec: &'static str,

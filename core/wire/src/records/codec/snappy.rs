@@ -45,7 +45,7 @@ impl Decoder {
             unpack_block(room, &self.rest)?;
             return Ok(true);
         }
-        let cut_off = |_| CodecError::broken(Codec::Snappy, "a frame is cut off");
+        let cut_off = |_| CodecError::broken(Codec::Snappy, "truncated frame");
         let mut cursor = Cursor::new(&self.rest);
         while cursor.rest().starts_with(&MAGIC) {
             cursor.take(MAGIC.len() + VERSIONS.len()).map_err(cut_off)?;

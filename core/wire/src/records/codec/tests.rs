@@ -152,7 +152,7 @@ fn lz4_frames_that_kafkas_client_cannot_read_are_refused() {
         unpack(Codec::Lz4, &linked)
             .unwrap_err()
             .to_string()
-            .contains("depend on one another")
+            .contains("dependent blocks")
     );
     let mut wrong_header = pack(Codec::Lz4, b"abc");
     wrong_header[6] ^= 1;
@@ -160,14 +160,14 @@ fn lz4_frames_that_kafkas_client_cannot_read_are_refused() {
         unpack(Codec::Lz4, &wrong_header)
             .unwrap_err()
             .to_string()
-            .contains("checksum of the header")
+            .contains("header checksum mismatch")
     );
     let trailing = [pack(Codec::Lz4, b"abc"), vec![0]].concat();
     assert!(
         unpack(Codec::Lz4, &trailing)
             .unwrap_err()
             .to_string()
-            .contains("follow the frame")
+            .contains("trailing bytes after the frame")
     );
 }
 

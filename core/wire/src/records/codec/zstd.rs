@@ -33,14 +33,14 @@ pub(in super::super) struct Decoder {
 impl Decoder {
     pub(super) fn new(input: Bytes) -> Result<Decoder, CodecError> {
         if input.is_empty() {
-            return Err(broken("no frame"));
+            return Err(broken("empty input"));
         }
         let context = KEPT.take().or_else(DCtx::try_create);
         Ok(Decoder {
             input,
             position: 0,
             at_frame: true,
-            context: Some(context.ok_or_else(|| broken("no memory for a context"))?),
+            context: Some(context.ok_or_else(|| broken("cannot allocate a decompression context"))?),
         })
     }
 
@@ -73,7 +73,7 @@ impl Decoder {
             .map_err(|code| broken(get_error_name(code)))?;
         let (read, written) = (input.pos() - self.position, output.pos());
         if read == 0 && written == 0 {
-            return Err(broken("a frame is cut off"));
+            return Err(broken("truncated frame"));
         }
         self.position = input.pos();
         self.at_frame = hint == 0;

@@ -48,7 +48,7 @@ impl Handler for CreateAcls {
                             .flatten()
                             .zip(&decided)
                             .filter(|(_, result)| result.is_ok());
-                        made.for_each(|(rule, _)| rights.did(format_args!("made the ACL {rule}")));
+                        made.for_each(|(rule, _)| rights.did(format_args!("created ACL {rule}")));
                         respond(&read, &decided)
                     }
                     Err(error) => refuse_all(count, error.into()),

@@ -61,8 +61,8 @@ impl Handler for DeleteAcls {
 fn audit(rights: &Rights, removed: &[Vec<Acl>]) {
     for acl in removed.iter().flatten().collect::<BTreeSet<_>>() {
         match acl.rule() {
-            Some(rule) => rights.did(format_args!("removed the ACL {rule}")),
-            None => rights.did(format_args!("removed {acl:?}")),
+            Some(rule) => rights.did(format_args!("deleted ACL {rule}")),
+            None => rights.did(format_args!("deleted {acl:?}")),
         }
     }
 }

@@ -52,7 +52,7 @@ impl Handler for BrokerRegistration {
                     // Who comes back soon after a crash tries many times a second.
                     if let Some(left_out) = REFUSALS.permit() {
                         let error = why.message.as_deref().unwrap_or_default();
-                        tracing::warn!(broker = id, left_out, "broker refused: {error}");
+                        tracing::warn!(broker = id, left_out, "broker registration rejected: {error}");
                     }
                 }
             }

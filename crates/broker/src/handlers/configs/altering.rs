@@ -90,7 +90,8 @@ where
                 for result in A::results(response) {
                     by_resource.insert((result.resource_type, result.resource_name.clone()), result);
                 }
-                Refusal::fixed(ErrorCode::UnknownServerError, "the controller said nothing of it")
+                Refusal::fixed(ErrorCode::UnknownServerError,
+                    "the controller returned no result for this resource")
             }
             Err(error) => Refusal::new(ErrorCode::RequestTimedOut, error),
         };
@@ -120,7 +121,9 @@ fn may_cordon(change: &AlterConfigs) -> bool {
 /// A cordon that is answered as done holds: one that the controller does not go by yet is not answered so.
 fn tell_of_late_cordons(change: &AlterConfigs, result: &mut Answered) {
     if result.error_code == 0 && may_cordon(change) {
-        let why = "The settings are made, but the controller does not place replicas by these cordons yet: ask again.";
+        let why =
+            "The configuration was updated, but the controller has not applied cordoned.log.dirs to replica \
+             placement yet; retry the request.";
         *result = answer_for(change, Err(Refusal::fixed(ErrorCode::RequestTimedOut, why)));
     }
 }
@@ -170,7 +173,7 @@ fn log(change: &AlterConfigs) {
         ConfigChange::Amend(amendments) => amendments.iter().map(|it| &*it.name).collect(),
     };
     tracing::info!(
-        "settings of {what} {:.1024} changed: {:.4096}",
+        "configuration of {what} {:.1024} updated: {:.4096}",
         change.name,
         names.join(", ")
     );
@@ -356,7 +359,9 @@ fn check_cordons(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
     {
         return Ok(());
     }
-    let why = "A controller takes only a part of what cordoned.log.dirs is now: ask the broker itself to cordon more.";
+    let why =
+        "A controller can only remove directories from cordoned.log.dirs; send the request to the broker to \
+         add one.";
     Err(Refusal::fixed(ErrorCode::InvalidConfig, why))
 }
 
@@ -367,7 +372,7 @@ fn check_subscription(change: &AlterConfigs, compiled: &mut usize) -> Result<(),
     let Some((_, text)) = selectors else { return Ok(()) };
     *compiled += 1;
     if *compiled > COMPILED_MAX {
-        let why = format!("One request may set the match of {COMPILED_MAX} subscriptions at most.");
+        let why = format!("A request can set match for at most {COMPILED_MAX} subscriptions.");
         return Err(Refusal::new(ErrorCode::PolicyViolation, why));
     }
     check_patterns(text).map_err(|why| Refusal::new(ErrorCode::InvalidConfig, why))

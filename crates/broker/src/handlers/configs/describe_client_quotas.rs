@@ -118,7 +118,7 @@ impl Filter<'_> {
                     ));
                 }
                 (1 | 2, Some(_)) => {
-                    return Err(wrong("A match string belongs to MATCH_TYPE_EXACT alone."));
+                    return Err(wrong("A match string is only valid with MATCH_TYPE_EXACT."));
                 }
                 (other, _) => return Err(wrong(format!("Unknown match type {other}"))),
             };

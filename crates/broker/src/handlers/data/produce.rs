@@ -80,7 +80,7 @@ impl Handler for Produce {
         let guide = Guide::of(node, context);
         if !guide.rights.are_unbounded() && !may_transact(&guide.rights, &request) {
             return match Acks::from_number(request.acks) {
-                Some(Acks::None) => Reply::Close("a produce with acks=0 failed"),
+                Some(Acks::None) => Reply::Close("a Produce request with acks=0 failed"),
                 _ => Reply::Now(refuse_all(&request, |_| {
                     ErrorCode::TransactionalIdAuthorizationFailed
                 })),
@@ -178,7 +178,7 @@ fn after_handover(
     let refused = async move {
         held.await;
         match acks {
-            Acks::None => Reply::Close("a produce with acks=0 came while others took over"),
+            Acks::None => Reply::Close("a Produce request with acks=0 arrived during a leadership transfer"),
             _ => Reply::Now(with_leaders(
                 refuse_allowed(&request, &guide, ErrorCode::NotLeaderOrFollower),
                 &guide,
@@ -216,7 +216,7 @@ impl Append {
     fn reply(self, response: Response) -> Reply<Response> {
         let guide = self.guide;
         match (self.acks, self.waits) {
-            (Acks::None, _) if has_error(&response) => Reply::Close("a produce with acks=0 failed"),
+            (Acks::None, _) if has_error(&response) => Reply::Close("a Produce request with acks=0 failed"),
             (Acks::None, _) => Reply::None,
             (_, None) => Reply::Now(with_leaders(response, &guide)),
             (_, Some(waits)) => {
@@ -406,7 +406,7 @@ impl Append {
             return Err(self.guide.missing(named, index).into());
         };
         if is_internal(&topic.name) {
-            let why = "clients may not write to internal topics";
+            let why = "clients cannot produce to internal topics";
             return Err(Refusal::fixed(ErrorCode::InvalidTopicException, why));
         }
         match hosted {
@@ -421,7 +421,7 @@ impl Append {
     /// What depends on the version; the rules of a batch are the log's.
     fn check(&self, data: &PartitionProduceData) -> Result<(Bytes, Option<BatchHeader>), Refusal> {
         let Some(records) = data.records.as_ref().filter(|records| !records.is_empty()) else {
-            let why = "exactly one batch is expected";
+            let why = "a Produce request must contain exactly one record batch per partition";
             return Err(Refusal::fixed(ErrorCode::InvalidRecord, why));
         };
         let records = records.to_bytes().map_err(|_| ErrorCode::UnknownServerError)?;
@@ -430,7 +430,7 @@ impl Append {
             .as_ref()
             .map_or(Attributes::default(), |header| header.attributes);
         if attributes.codec() == Ok(Codec::Zstd) && self.guide.version < ZSTD_VERSION {
-            let why = "zstd needs Produce version 7";
+            let why = "zstd compression requires Produce version 7 or later";
             return Err(Refusal::fixed(ErrorCode::UnsupportedCompressionType, why));
         }
         if attributes.is_transactional() && self.transactional_id.is_none() {

@@ -94,7 +94,7 @@ fn ask(request: &Request, member: &Member) -> Result<Ask, Refusal> {
     ];
     if request.is_renew_ack && numbers != [0; 4] {
         return Err(invalid(
-            "a request that renews locks fetches nothing: its bytes, records and wait are 0",
+            "MaxBytes, MinBytes, MaxRecords and MaxWaitMs must be 0 when IsRenewAck is true",
         ));
     }
     Ok(Ask {
@@ -103,7 +103,7 @@ fn ask(request: &Request, member: &Member) -> Result<Ask, Refusal> {
         mode: match request.share_acquire_mode {
             0 => AcquireMode::BatchOptimized,
             1 => AcquireMode::RecordLimit,
-            _ => return Err(invalid("the modes of acquiring are 0 and 1")),
+            _ => return Err(invalid("ShareAcquireMode must be 0 or 1")),
         },
         batch_size: request.batch_size.into(),
     })
@@ -170,7 +170,7 @@ fn begin(
     let all = node.share_partitions();
     let turn = match Step::from_epoch(request.share_session_epoch) {
         Step::Open if !said.is_empty() => {
-            return Err(invalid("the first request of a session acknowledges nothing"));
+            return Err(invalid("the first request of a share session cannot contain acknowledgements"));
         }
         Step::Open => SharePartitions::open(node, &member, &context.connection)?,
         Step::Resume(epoch) => all.resume(&member, epoch)?,

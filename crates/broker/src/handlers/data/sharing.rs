@@ -27,14 +27,14 @@ pub(super) fn member(
     id: Option<&Str>,
 ) -> Result<Member, Refusal> {
     if !crate::handlers::share::is_enabled(node) {
-        let why = "share groups are off in this cluster: share.version is 0";
+        let why = "share groups are disabled in this cluster (share.version is 0)";
         return Err(Refusal::new(ErrorCode::UnsupportedVersion, why));
     }
     let group = group.filter(|group| group.len() <= coordinator::GroupConfig::MAX_GROUP_ID_BYTES);
-    let group = group.ok_or_else(|| invalid("the request has to name a group, in 1024 bytes at most"))?;
+    let group = group.ok_or_else(|| invalid("GroupId is required and must be at most 1024 bytes"))?;
     rights.on_group(Operation::Read, group)?;
     let id = id.filter(|id| (1..=MEMBER_ID_MAX).contains(&id.len()));
-    let id = id.ok_or_else(|| invalid("the id of a member has 1 to 36 characters"))?;
+    let id = id.ok_or_else(|| invalid("MemberId must be 1 to 36 characters long"))?;
     Ok(Member {
         group: Arc::from(&**group),
         id: Arc::from(&**id),
@@ -98,17 +98,21 @@ impl Said {
         said: &mut Vec<Acknowledgement>,
     ) -> Result<(), Refusal> {
         let end = last.checked_add(1).filter(|_| (0..=last).contains(&first));
-        let end = end.ok_or_else(|| invalid("acknowledged offsets go from the first up to the last"))?;
+        let end = end.ok_or_else(|| invalid(
+            "invalid acknowledgement batch: FirstOffset must be between 0 and LastOffset"
+        ))?;
         let each = match types.len() {
             1 => end - first,
             count if i64::try_from(count) == Ok(end - first) => 1,
-            _ => return Err(invalid("acknowledged offsets have one type, or one each")),
+            _ => return Err(invalid("AcknowledgeTypes must have one entry, or one entry per offset")),
         };
         let mut start = first;
         for code in types {
             let verdict = Verdict::from_code(*code).filter(|it| *it != Verdict::Renew || self.may_renew);
             let verdict =
-                verdict.ok_or_else(|| invalid("types are 0 to 3, and 4 in a request that says it renews"))?;
+                verdict.ok_or_else(|| invalid(
+                    "the acknowledge type must be 0 to 3, or 4 when IsRenewAck is true"
+                ))?;
             let offsets = start..start + each;
             start = offsets.end;
             match said.last_mut() {

@@ -106,15 +106,15 @@ fn check_fields(version: i16, request: &Request) -> Result<(), Refusal> {
     )?;
     invalid_if(
         joins && request.rebalance_timeout_ms == -1,
-        "Who joins must give RebalanceTimeoutMs.",
+        "RebalanceTimeoutMs must be provided in first request.",
     )?;
     invalid_if(
         joins && !owns_nothing,
-        "Who joins must give empty TopicPartitions.",
+        "TopicPartitions must be empty when (re-)joining.",
     )?;
     invalid_if(
         joins && !subscribes,
-        "Who joins must give SubscribedTopicNames or SubscribedTopicRegex.",
+        "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.",
     )?;
     invalid_if(
         epoch == ConsumerHeartbeat::PAUSES && request.instance_id.is_none(),

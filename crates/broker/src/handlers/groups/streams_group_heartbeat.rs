@@ -157,7 +157,7 @@ fn check_fields(request: &Request) -> Result<(), Refusal> {
     invalid_if(
         named().any(|it| it.subtopology_id.len() > Topology::MAX_ID_BYTES)
             || named().map(|it| it.partitions.len()).sum::<usize>() > MAX_TASKS,
-        "No topology has such tasks.",
+        "The reported tasks exceed the limit on task count or subtopology id length.",
     )
 }
 
@@ -165,7 +165,7 @@ fn check_fields(request: &Request) -> Result<(), Refusal> {
 fn checked(said: &said::Topology) -> Result<Arc<Topology>, String> {
     let topology = read_topology(said.epoch, &said.subtopologies);
     if topology.subtopologies.len() < said.subtopologies.len() {
-        return Err("two subtopologies have the same id".into());
+        return Err("Subtopology ids must be unique.".into());
     }
     let those = |are_wrong: fn(&str) -> bool| {
         let wrong: BTreeSet<&str> = topology
@@ -193,11 +193,11 @@ fn check_burden(request: &Request) -> Result<(), Refusal> {
     let (mut keys, mut tags) = (BTreeSet::new(), request.client_tags.iter().flatten());
     // Apache Kafka could not load the record of such a member, nor any group beside it.
     let are_distinct = tags.all(|it| keys.insert(&*it.key));
-    invalid_if(!are_distinct, "ClientTags can't have a key twice.")?;
+    invalid_if(!are_distinct, "ClientTags can't contain duplicate keys.")?;
     let host_bytes = request.user_endpoint.as_ref().map_or(0, |it| it.host.len());
     invalid_if(
         host_bytes > MAX_HOST_BYTES,
-        "The host of UserEndpoint has 255 bytes at most.",
+        "The host of UserEndpoint can't be longer than 255 bytes.",
     )
 }
 

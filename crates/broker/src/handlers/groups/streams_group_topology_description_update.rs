@@ -59,7 +59,7 @@ fn keep(node: &Node, rights: &Rights, request: &Request) -> Result<(), Refusal> 
     // Tools could not read it.
     if nodes.any(|it| !(1..=3).contains(&it.node_type)) {
         return Err(invalid(
-            "a node is a source (1), a processor (2) or a sink (3)".into(),
+            "NodeType must be 1 (source), 2 (processor) or 3 (sink).".into(),
         ));
     }
     let written = to_versioned_bytes(request, 0).map_err(|error| invalid(error.to_string()))?;

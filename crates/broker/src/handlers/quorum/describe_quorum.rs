@@ -25,7 +25,7 @@ const NOTHING_WRONG: Option<Str> = Some(Str::from_static(""));
 
 const ONLY_ONE: Refusal = Refusal::fixed(
     ErrorCode::UnknownTopicOrPartition,
-    "only partition 0 of __cluster_metadata has a quorum",
+    "only __cluster_metadata-0 has a quorum",
 );
 /// So many topics and partitions without a quorum are refused one by one; more, by one error for all.
 const REFUSED_MAX: usize = 100;

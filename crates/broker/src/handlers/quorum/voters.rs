@@ -21,7 +21,8 @@ const TEXT_MAX: usize = 255;
 
 pub(super) fn check_cluster(node: &Node, cluster_id: Option<&Str>) -> Result<(), Refusal> {
     let words =
-        |error: ErrorCode| Refusal::new(error, format!("the id of this cluster is {}", node.cluster_id));
+        |error: ErrorCode| Refusal::new(error, format!(
+            "cluster id mismatch: the id of this cluster is {}", node.cluster_id));
     node.member.me.is_of(cluster_id).map_err(words)
 }
 
@@ -35,7 +36,8 @@ pub(super) fn voter(
     let is_long = |endpoint: &VoterEndpoint| endpoint.name.len().max(endpoint.host.len()) > TEXT_MAX;
     if endpoints.len() > LISTENERS_MAX || endpoints.iter().any(is_long) {
         let words = format!(
-            "a voter has {LISTENERS_MAX} listeners at most, with {TEXT_MAX} bytes in a name or a host"
+            "a voter can have at most {LISTENERS_MAX} listeners, with names and hosts of at most {TEXT_MAX} \
+             bytes"
         );
         return Err(Refusal::new(ErrorCode::InvalidRequest, words));
     }
@@ -56,7 +58,8 @@ fn endpoint<'a>(node: &Node, voter: &'a Voter) -> Result<&'a VoterEndpoint, Refu
         endpoints.find(|endpoint| endpoint.name.eq_ignore_ascii_case(name) && !endpoint.host.is_empty());
     found.ok_or_else(|| {
         let words = format!(
-            "a voter needs a listener named {name}, with a host: by that the controllers reach each other"
+            "the voter must have a listener named {name} with a host; the controllers use it to connect to \
+             each other"
         );
         Refusal::new(ErrorCode::InvalidRequest, words)
     })
@@ -79,7 +82,9 @@ pub(in crate::handlers) async fn change(
 ) -> Result<(), Refusal> {
     let changed = node.controller.change_voters(change, ack);
     let Ok(changed) = tokio::time::timeout(timeout, changed).await else {
-        let words = "the change is not committed yet: it is once a majority of the new voters has it";
+        let words =
+            "timed out waiting for the voter change to commit; it commits once a majority of the new voters \
+             has replicated it";
         return Err(Refusal::new(ErrorCode::RequestTimedOut, words));
     };
     match changed.unwrap_or(Err(ControllerError::Stopped)) {
@@ -121,14 +126,17 @@ pub(super) async fn kraft_versions(node: &Node, voter: &Voter) -> Result<RangeIn
     let unreachable = |why: String| {
         let id = voter.id;
         let words =
-            format!("the leader does not reach node {id} at {address}: {why}; see its advertised.listeners");
+            format!(
+                "the quorum leader cannot reach node {id} at {address}: {why}; check that node's \
+                 advertised.listeners"
+            );
         Refusal::new(ErrorCode::RequestTimedOut, words)
     };
     let answer = receiver.await.unwrap_or(Err(PeerError::Stopped));
     let (_, response): (i16, ApiVersionsResponse) = answer.map_err(|error| unreachable(error.to_string()))?;
     if response.error_code != 0 {
         return Err(unreachable(format!(
-            "it answers with error {}",
+            "ApiVersions request failed with error code {}",
             response.error_code
         )));
     }

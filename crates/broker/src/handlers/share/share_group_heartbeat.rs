@@ -75,12 +75,12 @@ fn check(node: &Node, context: &RequestContext, request: &Request) -> Result<(),
         .is_some_and(|names| !names.is_empty());
     invalid_if(
         is_blank(&request.member_id) || request.member_id.len() > MEMBER_ID_MAX,
-        "MemberId has 1 to 36 characters.",
+        "MemberId must be 1 to 36 characters long.",
     )?;
     check_names(&request.group_id, None, request.rack_id.as_ref())?;
     invalid_if(
         request.member_epoch == ShareHeartbeat::JOINS && !subscribes,
-        "Who joins must give SubscribedTopicNames.",
+        "SubscribedTopicNames must be set in first request.",
     )?;
     invalid_if(
         request.member_epoch < ShareHeartbeat::LEAVES,

@@ -143,7 +143,7 @@ fn respond(rights: &Rights, (results, forbidden): Decided) -> Response {
         if topic.result.is_ok() {
             let name = topic.name.as_deref();
             tracing::info!(topic = name, id = %topic.id, "topic deleted");
-            rights.did(format_args!("deleted the topic {}", name.unwrap_or_default()));
+            rights.did(format_args!("deleted topic {}", name.unwrap_or_default()));
         }
         outcome(topic.name.as_deref(), topic.id, topic.result)
     };

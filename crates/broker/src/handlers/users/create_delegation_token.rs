@@ -55,7 +55,7 @@ impl Handler for CreateDelegationToken {
             move |context, entropy| create_token(context, wanted, lifetimes, now_ms(), entropy),
             move |made| {
                 if let Ok((id, token)) = made {
-                    rights.did_as_anybody(format_args!("made the token {id} of {}", token.owner));
+                    rights.did_as_anybody(format_args!("created delegation token {id} for {}", token.owner));
                 }
             },
             move |reply| match reply.and_then(|made| made.map_err(TokenError::code)) {

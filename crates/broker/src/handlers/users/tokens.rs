@@ -112,7 +112,9 @@ where
             move |context, _| C::decide(context, &change, lifetimes, now_ms()),
             move |changed: &Result<i64, TokenError>| {
                 if let (Ok(end_ms), Some(id)) = (changed, id) {
-                    rights.did_as_anybody(format_args!("set the end of the token {id} to {end_ms}"));
+                    rights.did_as_anybody(format_args!(
+                        "set the expiry timestamp of delegation token {id} to {end_ms}"
+                    ));
                 }
             },
             |reply| match reply.and_then(|changed| changed.map_err(TokenError::code)) {

@@ -97,9 +97,9 @@ impl Keeper {
         }
         let pause = probation(self.node.config.disks.retry_backoff, self.flaps);
         self.flaps = self.flaps.saturating_add(1);
-        let why = dir.failure().unwrap_or("it has failed");
+        let why = dir.failure().unwrap_or("unknown failure");
         self.slot
-            .tell(format!("{why}; it is left alone for {pause:?}, then tried again"));
+            .tell(format!("{why}; retrying in {pause:?} (log.dir.retry.backoff.ms)"));
         self.bring_back(failed_at, pause)
     }
 
@@ -116,7 +116,8 @@ impl Keeper {
                 let _turn = self.replicas().keepers.noting.lock();
                 let (notes, path) = (&self.node.config.metadata_log_dir, &self.slot.path);
                 if let Err(error) = mounts::note_mount_point(&*self.disk, notes, (path.clone(), point)) {
-                    tracing::warn!("where {} is mounted cannot be noted: {error}", path.display());
+                    tracing::warn!(
+                        "cannot record the mount point of log directory {}: {error}", path.display());
                 }
             }
             self.pause(LOOK)?;
@@ -148,8 +149,8 @@ impl Keeper {
         dir.forget_members();
         while !self.is_known(dir.id(), &keys) {
             self.slot.tell(
-                "the controller has not acted on its failure yet; below metadata.version 3.7-IV2 it never does, and only a \
-                 restart of this broker brings the directory back"
+                "waiting for the controller to handle the failure; with a metadata.version below 3.7-IV2 it \
+                 never does, and only a broker restart brings the directory back online"
                     .to_owned(),
             );
             self.pause(LOOK)?;
@@ -181,8 +182,8 @@ impl Keeper {
             return Some(());
         }
         self.node.halt.call(format!(
-            "log directory {} has failed, and within log.dir.failure.timeout.ms no controller has had others lead its \
-             partitions",
+            "log directory {} failed, and the controller did not move the leadership of its partitions \
+             within log.dir.failure.timeout.ms",
             self.slot.path.display()
         ));
         None
@@ -205,11 +206,13 @@ impl Keeper {
                 .clamp(backoff, backoff.saturating_mul(RETRY_MAX));
             self.give_up_in_time(failed_at);
             let meanwhile = match self.slot.is_given_up() {
-                true => "its replicas are copied into the other directories where other brokers lead them",
-                false => "its replicas wait for it, or for log.dir.rebuild.delay.ms",
+                true =>
+                    "rebuilding its replicas in the other log directories, for partitions that have a leader \
+                     on another broker",
+                false => "its replicas stay offline until it is back or log.dir.rebuild.delay.ms expires",
             };
             self.slot
-                .tell(format!("{why}; it is tried again every {pause:?}; {meanwhile}"));
+                .tell(format!("{why}; retrying every {pause:?}; {meanwhile}"));
         }
     }
 
@@ -268,9 +271,10 @@ impl Replicas {
             && let Some(topic) = image.topics.by_id(*topic_id)
         {
             tracing::error!(
-                "{} partitions, such as {topic}-{index}, have lost their directory here, and no other broker leads them: \
-                 they stay offline. Bring back the disk or another replica; `gracchus config set --topic {topic} \
-                 unclean.leader.election.enable=true` gives their records up and begins them empty",
+                "{} partition(s), such as {topic}-{index}, stay offline: their log directory on this broker \
+                 is lost and they have no leader; restore the disk or another replica, or discard their \
+                 records and recreate them empty with `gracchus config set --topic {topic} \
+                 unclean.leader.election.enable=true`",
                 stranded.len(),
                 topic = topic.name
             );

@@ -30,7 +30,7 @@ impl HostedDir {
         let found = std::fs::metadata(path.join("meta.properties"));
         match found.map(|file| Identity(file.dev(), file.ino())) {
             Ok(now) if *self.identity.get_or_init(|| now) != now => {
-                self.fail("another directory is in its place");
+                self.fail("it was replaced by another directory");
             }
             Ok(_) if is_read_only() => self.fail("its file system is read-only"),
             Err(error) if Shortage::behind(&error).is_none() => {
@@ -102,24 +102,24 @@ pub(super) fn check_new_disk(
     was: Option<&Path>,
     is: Option<&Path>,
 ) -> Result<(), String> {
-    const FORMAT: &str = "`gracchus storage format --ignore-formatted` makes it a new directory";
+    const FORMAT: &str = "format it as a new directory with `gracchus storage format --ignore-formatted`";
     let is_nothing = |it: &DirEntry| is_left_over(it) || [".lock", "lost+found"].contains(&it.name.as_str());
     if let Some(entry) = entries.iter().find(|entry| !is_nothing(entry)) {
         return Err(format!(
-            "it has no meta.properties but holds {}: restore that file, or empty the directory",
+            "it has no meta.properties but contains {}; restore meta.properties, or empty the directory",
             entry.name
         ));
     }
     match (was, is) {
         (Some(was), Some(is)) if is.starts_with(was) => Ok(()),
         (Some(was), Some(is)) => Err(format!(
-            "it is empty and on the file system of {}, while its disk was at {}: mount a disk there; if it is meant to be \
-             where it is, {FORMAT}",
+            "it is empty and on the file system mounted at {}, but its disk was mounted at {}; mount a disk \
+             there or, if this is intended, {FORMAT}",
             is.display(),
             was.display()
         )),
         _ => Err(format!(
-            "it is empty, and nothing tells whether its disk is mounted; if it is, {FORMAT}"
+            "it is empty, and its disk may not be mounted; if it is mounted, {FORMAT}"
         )),
     }
 }
@@ -154,7 +154,7 @@ mod tests {
                 .unwrap_err()
                 .contains("mount a disk there")
         );
-        assert!(check(&[], None, "/").unwrap_err().contains("nothing tells"));
-        assert!(check(&["t-0"], Some("/"), "/").unwrap_err().contains("holds t-0"));
+        assert!(check(&[], None, "/").unwrap_err().contains("may not be mounted"));
+        assert!(check(&["t-0"], Some("/"), "/").unwrap_err().contains("contains t-0"));
     }
 }

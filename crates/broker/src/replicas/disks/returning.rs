@@ -75,7 +75,7 @@ impl Keeper {
     fn open(&self) -> Result<OpenedDir, String> {
         if self.slot.returns() >= RETURNS_MAX {
             return Err(format!(
-                "it has failed {RETURNS_MAX} times: replace the disk, and restart this broker"
+                "it has failed {RETURNS_MAX} times; replace the disk and restart this broker"
             ));
         }
         let path = &self.slot.path;
@@ -84,7 +84,7 @@ impl Keeper {
         }
         let opened = open_again(&self.disk, &self.node.config, &self.node.cluster_id, path).map_err(words)?;
         match self.replicas().dirs.works(opened.directory_id) {
-            true => Err("it is a copy of another log directory: empty it".to_owned()),
+            true => Err("it has the same directory.id as another log directory; empty it".to_owned()),
             false => Ok(opened),
         }
     }
@@ -93,7 +93,10 @@ impl Keeper {
     fn format(&self) -> Result<(), String> {
         let (disk, path) = (&*self.disk, &self.slot.path);
         let entries = disk.list(path).map_err(|error| {
-            format!("it is missing or not mounted ({error}): bring it back, or make it, empty, on a new disk")
+            format!(
+                "it is missing or not mounted ({error}); restore it, or create an empty directory on a new \
+                 disk"
+            )
         })?;
         let was = mounts::noted_mount_point(disk, &self.node.config.metadata_log_dir, path);
         mounts::check_new_disk(&entries, was.as_deref(), mounts::mount_point(path).as_deref())?;
@@ -113,7 +116,8 @@ impl Keeper {
         };
         log_dir.write_meta_properties(&meta).map_err(words)?;
         tracing::warn!(
-            "{} is empty and on a mounted disk: it is the new directory {directory_id} from now on",
+            "log directory {} is empty and on a mounted disk; formatted it with new directory id \
+             {directory_id}",
             path.display()
         );
         Ok(())
@@ -129,7 +133,7 @@ impl Keeper {
         let (replicas, image) = (self.replicas(), self.node.metadata.image());
         self.check_only_copies(opened, &image)?;
         self.slot
-            .tell("it can be opened again: its logs are being recovered".to_owned());
+            .tell("it is accessible again; log recovery is in progress".to_owned());
         let open = OpenReplicas {
             opening: Arc::default(),
             config: self.node.running.config(),
@@ -178,7 +182,8 @@ impl Keeper {
             let served = self.replicas().partition(&name.topic, name.partition);
             if served.is_some_and(|it| it.is_gone()) {
                 return Err(format!(
-                    "{name} was changing directories when a disk failed: restart this broker, which completes the move"
+                    "{name} was moving between log directories when a disk failed; restart this broker to \
+                     complete the move"
                 ));
             }
         }
@@ -196,14 +201,16 @@ impl Keeper {
             }
             if future.contains(&name) {
                 return Err(format!(
-                    "{name} was moving here, and no other broker leads it: restart this broker, which completes the move"
+                    "{name} was moving to this directory and has no leader; restart this broker to complete \
+                     the move"
                 ));
             }
             let had_records = self.counted_in(id, (topic.id, index)) > Some(Offset::ZERO);
             if had_records && !topic_config(image, &self.node.config, &topic.name).unclean_election {
                 return Err(format!(
-                    "the folder of {name} is missing, and no other broker leads it: restore the folder, or give its \
-                     records up by `gracchus config set --topic {} unclean.leader.election.enable=true`",
+                    "the directory of {name} is missing and the partition has no leader; restore the \
+                     directory, or discard its records with `gracchus config set --topic {} \
+                     unclean.leader.election.enable=true`",
                     topic.name
                 ));
             }
@@ -224,8 +231,8 @@ impl Keeper {
                 break;
             }
             self.slot.tell(format!(
-                "it is recovered, and waits until the controller knows that {} of its replicas may lack records; one of \
-                 Apache Kafka learns that only by a restart of this broker",
+                "log recovery is complete; waiting for the controller to register that {} of its replicas \
+                 may have lost records (with an Apache Kafka controller, restart this broker)",
                 waiting.len()
             ));
             self.pause(SOON)?;
@@ -252,15 +259,16 @@ fn has_all(name: &TopicPartition, found: Option<&Hosted>, counted: Option<Offset
         Some(Hosted::Online(hosted)) => hosted.bounds().map_or(Offset::ZERO, |(_, end)| end),
         Some(Hosted::Offline) => {
             return Err(format!(
-                "the log of {name} cannot be opened, as the log of this broker says: repair it, or remove its folder to have \
-                 it copied from its leader"
+                "cannot open the log of {name} (see the broker log for the cause); repair it, or delete its \
+                 directory to replicate it from the leader"
             ));
         }
         None => Offset::ZERO,
     };
     if end < counted {
         tracing::error!(
-            "{name} ends at {end} here, and had records up to {counted} before its directory failed"
+            "{name}: records lost on this replica: log end offset is {end}, but was {counted} before its log \
+             directory failed"
         );
     }
     Ok(end >= counted)
@@ -274,7 +282,7 @@ impl Replicas {
         slot.put_back(dir.clone());
         self.reconfigure(&node.running.config());
         if let Err(error) = dir.start_threads().and_then(|()| self.scrub(dir, node)) {
-            dir.fail(&format!("no thread could be started: {error}"));
+            dir.fail(&format!("cannot start a thread: {error}"));
         }
         let offline = self.offline();
         let mut unwanted = Vec::new();
@@ -300,9 +308,9 @@ impl Replicas {
         self.make_lost_anew(&image);
         dir.tell_news();
         tracing::warn!(
-            "log directory {} is online again, with {} partitions, of which {} may lack records",
+            "log directory {} is online again with {}, of which {} may have lost records",
             slot.path.display(),
-            dir.member_count(),
+            dir.member_names(),
             recovered.doubtful.len()
         );
     }

@@ -145,7 +145,7 @@ impl Slot {
         }
         let told = self.trouble.lock().clone();
         let failure = || self.dir()?.failure().map(str::to_owned);
-        let unopened = || "it could not be opened at the start".to_owned();
+        let unopened = || "it could not be opened at startup".to_owned();
         Some(told.or_else(failure).unwrap_or_else(unopened))
     }
 

@@ -105,7 +105,7 @@ impl Watched {
             return;
         };
         let why = format!(
-            "its disk has not completed a sync for {} ms (log.dir.hang.timeout.ms)",
+            "disk hung: fsync did not complete within {} ms (log.dir.hang.timeout.ms)",
             timeout.as_millis()
         );
         let halt = dir.halt().clone();
@@ -218,12 +218,15 @@ impl Watchdog {
         }
         match cause {
             Some(dir) => tracing::error!(
-                "the disk of {} has not completed a sync for {} ms (log.dir.hang.timeout.ms): this broker asks to be \
-                 fenced and serves no clients until it responds; check the disk",
+                "log directory {} is hung: fsync did not complete within {} ms (log.dir.hang.timeout.ms); \
+                 this broker is requesting to be fenced and rejects clients until the disk responds; check \
+                 the disk",
                 dir.path().display(),
                 self.node.config.disks.hang_timeout.as_millis()
             ),
-            None => tracing::warn!("no disk in use hangs any more: this broker serves again"),
+            None => tracing::warn!(
+                "no online log directory is hung now; this broker is serving clients again"
+            ),
         }
     }
 }

@@ -188,18 +188,18 @@ fn a_journal_that_is_gone_or_overwritten_is_told_with_the_partitions_that_may_la
     };
     let gone = |data: &Path| std::fs::remove_file(data.join(HALVES[0])).unwrap();
     let happenings = [
-        (blank as fn(&Path), "gracchus-journal-a is damaged at its start"),
+        (blank as fn(&Path), "gracchus-journal-a has a corrupt header"),
         (gone, "gracchus-journal-a is missing"),
     ];
     for (happen, what) in happenings {
         let (node, ends, said) = after_damage(happen);
         assert_eq!(ends, [0; 6]);
         assert!(
-            said.contains(&format!("{what}: acknowledged records may be lost")),
+            said.contains(&format!("{what}; acknowledged records may be lost")),
             "{said}"
         );
         assert!(
-            (0..6).all(|it| said.contains(&format!("orders-{it} ends at 0:"))),
+            (0..6).all(|it| said.contains(&format!("orders-{it}: log end offset is 0;"))),
             "{said}"
         );
         let kept = node.fixture.dir.path().join("data/gracchus-journal-b.damaged");
@@ -217,7 +217,7 @@ fn a_journal_without_its_first_page_brings_everything_back_and_is_told() {
     });
     assert_eq!(ends, [1; 6]);
     assert!(
-        said.contains("all that it held is there") && !said.contains("ends at"),
+        said.contains("no records were lost") && !said.contains("log end offset"),
         "{said}"
     );
 }
@@ -238,7 +238,7 @@ fn what_was_committed_and_is_not_there_keeps_the_journal() {
     node.fixture.open().unwrap();
     let said = node.fixture.replicas().repairs()[0].left.join("\n");
     assert!(
-        said.contains("orders-5 ends at 0 but was committed up to 1"),
+        said.contains("orders-5: log end offset is 0, below the high watermark 1"),
         "{said}"
     );
     assert!(data.join("gracchus-journal-a.damaged").exists());
@@ -279,7 +279,7 @@ fn what_is_no_file_in_the_place_of_one_keeps_neither_the_node_nor_other_partitio
             // A folder counts as no segment at all.
             if kind == Fifo || !name.ends_with("log") {
                 assert!(
-                    said.contains(&format!("{name} is no regular file")),
+                    said.contains(&format!("{name} is not a regular file")),
                     "{name}: {said}"
                 );
             }
@@ -299,7 +299,7 @@ fn what_is_no_file_in_the_place_of_a_journal_is_told_and_set_aside() {
         for kind in [Fifo, Directory] {
             let (node, found, said) = after_damage(|data| replace_by(&data.join(name), kind));
             assert_eq!(found, [ends; 6], "{name}");
-            assert!(said.contains(&format!("{name} is no regular file")), "{said}");
+            assert!(said.contains(&format!("{name} is not a regular file")), "{said}");
             let data = node.fixture.dir.path().join("data");
             assert!(data.join(format!("{name}.damaged")).exists());
         }
@@ -365,7 +365,8 @@ fn a_folder_of_another_topic_does_not_hide_that_the_journal_has_more() {
     node.fixture.open().unwrap();
     assert_eq!(node.ends()[3], (Offset(0), Offset(0)));
     let said = node.fixture.replicas().repairs()[0].left.join("\n");
-    assert!(said.contains("orders-3 has no folder"), "{said}");
+    let lost = "orders-3: records are lost: the journal has records for it, but its directory is missing";
+    assert!(said.contains(lost), "{said}");
     let data = node.fixture.dir.path().join("data");
     assert!(data.join("gracchus-journal-a.damaged").exists());
 }

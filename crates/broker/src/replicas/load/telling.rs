@@ -14,8 +14,8 @@ impl DirLoad<'_> {
         if refused > 0 {
             let (dir, all) = (self.dir.log_dir().path().display(), self.files.descriptors.all);
             self.tell(format!(
-                "{refused} partitions in {dir} are offline, their records untouched: this process may have {all} files open, \
-                 and each partition needs one; raise the limit (ulimit -n) and start again"
+                "{refused} partitions in {dir} are offline (no data is lost): the open file limit is {all}, \
+                 and each partition needs one file; raise the limit (ulimit -n) and restart"
             ));
         }
     }
@@ -38,7 +38,8 @@ impl DirLoad<'_> {
             if is_lost && let Some(topic_id) = self.expected(partition) {
                 let dir = self.dir.log_dir().path().display();
                 let what = format!(
-                    "{partition} has no folder in {dir} but was committed up to {committed}: records are lost"
+                    "{partition}: committed records are lost: its directory is missing from {dir}, and its \
+                     high watermark was {committed}"
                 );
                 self.tell_lacking(topic_id, partition.partition, what);
             }
@@ -50,9 +51,9 @@ impl DirLoad<'_> {
         for damage in self.journal.damage() {
             let so = match self.journal.is_in_part() {
                 true => "acknowledged records may be lost",
-                false => "all that it held is there",
+                false => "no records were lost",
             };
-            self.tell(format!("{dir}: {damage}: {so}"));
+            self.tell(format!("log directory {dir}: {damage}; {so}"));
         }
     }
 
@@ -66,7 +67,8 @@ impl DirLoad<'_> {
         {
             if !found.contains(topic_partition) && self.expected(topic_partition) == Some(*topic_id) {
                 let what = format!(
-                    "{topic_partition} has no folder in {dir} but records in the journal: they are lost"
+                    "{topic_partition}: records are lost: the journal has records for it, but its directory \
+                     is missing from {dir}"
                 );
                 self.tell_lacking(*topic_id, topic_partition.partition, what);
                 self.is_journal_left.store(true, Ordering::Relaxed);
@@ -80,31 +82,31 @@ impl DirLoad<'_> {
         self.repairs.lock().count(report);
         if report.replayed_bytes > 0 {
             tracing::info!(
-                "{partition}: {} bytes came back from the journal",
+                "{partition}: replayed {} bytes from the journal",
                 report.replayed_bytes
             );
         }
         if let [first, others @ ..] = &report.missing[..] {
             let more = match others.len() {
                 0 => String::new(),
-                more => format!(", and so at {more} more places"),
+                more => format!(" (and {more} more)"),
             };
             self.tell(format!("{partition}: records are missing: {first}{more}"));
         }
         if let Some(fault) = &report.journal_fault {
             self.tell(format!(
-                "{partition}: what the journal has of it is lost in part: {fault}"
+                "{partition}: cannot replay all of its records from the journal: {fault}"
             ));
             self.is_journal_left.store(true, Ordering::Relaxed);
         }
         if let Some(fault) = &report.first_fault {
             match (report.truncated_bytes, report.kept_aside) {
                 (0, _) => tracing::warn!("{partition}: {fault}"),
-                (bytes, 0) => tracing::warn!("{partition}: {fault}; {bytes} bytes were cut off"),
+                (bytes, 0) => tracing::warn!("{partition}: {fault}; log recovery truncated {bytes} bytes"),
                 (bytes, _) => self.tell(format!(
-                    "{partition}: {fault}; {bytes} bytes were cut off although clients were told of them, and are kept in {} \
-                     under names that end in .damaged: `gracchus log dump` shows what they have; send again what is missing, \
-                     and remove the files when nobody needs them",
+                    "{partition}: {fault}; log recovery truncated {bytes} bytes that include committed \
+                     records, and saved them in {} as *.damaged files; inspect them with `gracchus log \
+                     dump`, produce any missing records again, then delete the files",
                     folder.path.display()
                 )),
             }

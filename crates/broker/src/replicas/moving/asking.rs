@@ -75,7 +75,7 @@ impl Replicas {
             .is_some_and(|dir| {
                 let synced = dir.log_dir().sync_names();
                 synced
-                    .inspect_err(|error| dir.write_problem("future folders", error))
+                    .inspect_err(|error| dir.write_problem("fsync of future replica directories", error))
                     .is_ok()
             })
     }
@@ -144,10 +144,10 @@ impl Replicas {
             let made = target.log_dir().make_future(name, hosted.topic_id(), unique());
             let made = made.inspect_err(|error| target.write_failed(name, error));
             let folder = made.map_err(|_| MoveRefused::DirOffline)?;
-            tracing::info!("{name} is to move from {} to {}", from.display(), to.display());
+            tracing::info!("{name}: moving from log directory {} to {}", from.display(), to.display());
             future = Some(FutureReplica::new(target.clone(), folder));
         } else if wanted.is_some() {
-            tracing::info!("{name} stays in {}: its move is cancelled", from.display());
+            tracing::info!("{name}: log directory move cancelled; the replica stays in {}", from.display());
         }
         self.moves.asked.lock().insert(hosted.key(), (target.id(), 0));
         self.wish_for(hosted, future);

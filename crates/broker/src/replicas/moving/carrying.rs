@@ -81,7 +81,7 @@ impl Replicas {
         };
         let missing = size.saturating_sub(copy.size());
         if !future.dir.has_room_for(missing) {
-            let what = format!("{} more would leave no room for records there", in_units(missing));
+            let what = format!("not enough disk space for the remaining {}", in_units(missing));
             return Err(MoveError::Target(io::Error::new(
                 io::ErrorKind::FileTooLarge,
                 what,
@@ -99,7 +99,7 @@ impl Replicas {
         let (partition, name) = (&it.partition, it.partition.topic_partition());
         let (MoveError::Source(cause) | MoveError::Target(cause)) = error;
         if Shortage::behind(cause) == Some(Shortage::Descriptors) {
-            return future.dir.no_descriptor(&format!("move of {name}"), cause);
+            return future.dir.no_descriptor(&format!("log directory move of {name}"), cause);
         }
         let is_of_disk = cause.raw_os_error().is_some() && cause.kind() != io::ErrorKind::NotFound;
         match error {
@@ -112,7 +112,8 @@ impl Replicas {
         }
         if partition.is_working() && !future.dir.is_failed() {
             tracing::error!(
-                "{name} stays in {}, its move to {} is given up: {error}; ask for it again when that is mended",
+                "{name}: move from log directory {} to {} failed: {error}; fix the cause and request the \
+                 move again",
                 partition.dir().log_dir().path().display(),
                 future.dir.log_dir().path().display()
             );
@@ -134,8 +135,8 @@ impl Replicas {
             self.announce(&it.partition, None);
             Metrics::add(&self.metrics.log_dir_moves.failed, 1);
             tracing::warn!(
-                "{} does not move to {}, for the replica or that directory is offline: the move begins anew when both \
-                 are back",
+                "{}: move to log directory {} suspended because the replica or that directory is offline; it \
+                 restarts when both are online",
                 it.partition.topic_partition(),
                 future.dir.log_dir().path().display()
             );

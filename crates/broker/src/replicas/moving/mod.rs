@@ -297,7 +297,10 @@ impl Replicas {
             }) {
                 Ok(thread) => state.threads.push(thread),
                 Err(error) => {
-                    tracing::error!("no thread could be started to move replicas, ask again: {error}")
+                    tracing::error!(
+                        "cannot start a thread to move replicas between log directories: {error}; request \
+                         the move again"
+                    )
                 }
             }
         }

@@ -44,7 +44,7 @@ impl Replicas {
         }
         if !is_moving && self.may_resume(hosted, &future) {
             let (name, path) = (hosted.topic_partition(), future.folder.path.display());
-            tracing::info!("{name} was moving to {path}: it is copied anew");
+            tracing::info!("{name}: restarting the interrupted move to {path}");
             self.wish_for(hosted, Some(future));
         } else {
             self.change_wish(hosted, |wish| wish.unwanted.push(future));
@@ -67,8 +67,8 @@ impl Replicas {
         *resumptions += 1;
         if *resumptions > RESUMPTIONS_MAX {
             tracing::error!(
-                "the move of {} to {} is given up, a directory has failed under it again and again: check both disks, and \
-                 ask for it again",
+                "{}: move to log directory {} abandoned after repeated log directory failures; check both \
+                 disks and request the move again",
                 hosted.topic_partition(),
                 future.dir.log_dir().path().display()
             );

@@ -40,19 +40,24 @@ pub(in crate::replicas) fn settle(open: &OpenReplicas) -> Vec<Unfinished> {
     for found in found {
         let (name, path) = (&found.folder.topic_partition, found.folder.path.display());
         match &found.fate {
-            FutureFate::Resumes => tracing::info!("{name} was moving to {path}: it is copied anew"),
-            FutureFate::Promoted => tracing::info!("{name} has moved: {path} was whole, and is its log now"),
-            FutureFate::Discarded => tracing::info!("{path} is removed: no move needs it"),
+            FutureFate::Resumes => tracing::info!("{name}: restarting the interrupted move to {path}"),
+            FutureFate::Promoted => tracing::info!(
+                "{name}: completed the interrupted move; future replica {path} is now the current log"
+            ),
+            FutureFate::Discarded => tracing::info!("deleted obsolete future replica {path}"),
             FutureFate::SetAside(kept) => tracing::error!(
-                "{path} is not known to be a whole log of this broker's, and {name} has no other folder: kept as {}, \
-                 remove it when nobody needs it",
+                "future replica {path} may be incomplete or not belong to this broker, and {name} has no \
+                 other directory; renamed to {}; delete it if it is not needed",
                 kept.display()
             ),
             FutureFate::Undecided => tracing::error!(
-                "{name} is offline: it was moving to {path}, and may lie in a log directory that is out of use; bring that \
-                 back, or take it off log.dirs if it is gone for good, and start again"
+                "{name} is offline: it was moving to {path}, and its current log may be in an offline log \
+                 directory; restore that directory, or remove it from log.dirs if it is permanently lost, \
+                 and restart"
             ),
-            FutureFate::Failed(error) => tracing::error!("{path} is left as it is: {error}"),
+            FutureFate::Failed(error) => tracing::error!(
+                "cannot recover future replica {path}; leaving it unchanged: {error}"
+            ),
         }
         let resumes = matches!(found.fate, FutureFate::Resumes);
         let stays = resumes || matches!(found.fate, FutureFate::Undecided | FutureFate::Failed(_));

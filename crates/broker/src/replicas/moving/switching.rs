@@ -76,7 +76,7 @@ impl Replicas {
                 self.announce(partition, None);
                 Metrics::add(&self.metrics.log_dir_moves.completed, 1);
                 tracing::info!(
-                    "{} has moved from {} to {}; appends waited {held_ms} ms",
+                    "{}: moved from log directory {} to {}; appends were paused for {held_ms} ms",
                     partition.topic_partition(),
                     source.log_dir().path().display(),
                     future.dir.log_dir().path().display()
@@ -108,7 +108,8 @@ impl Replicas {
     fn strand(&self, partition: &HostedPartition, target: &HostedDir, error: &MoveError) {
         let (name, source) = (partition.topic_partition(), partition.dir());
         tracing::error!(
-            "{name} is offline until the next start, which completes its move to {}: {error}",
+            "{name} is offline until this broker restarts and completes its move to log directory {}: \
+             {error}",
             target.log_dir().path().display()
         );
         Metrics::add(&self.metrics.log_dir_moves.failed, 1);
@@ -125,7 +126,7 @@ impl Replicas {
 }
 
 fn went_offline() -> MoveError {
-    MoveError::Source(io::Error::other("it is being cut, or offline"))
+    MoveError::Source(io::Error::other("the replica is being truncated or is offline"))
 }
 
 /// Has the checkpoints of the new directory say what a start needs of the log. What lags behind does no harm, so that they are
@@ -167,7 +168,7 @@ fn hold_synced<'p>(partition: &'p HostedPartition, woken: &mut Wakes) -> Option<
         drop(hold);
         match has_no_descriptor(&error) {
             true => source.no_descriptor("sync", &error),
-            false => source.fail(&format!("sync: {error}")),
+            false => source.fail(&format!("fsync: {error}")),
         }
         return None;
     }

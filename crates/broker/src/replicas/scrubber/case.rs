@@ -67,14 +67,15 @@ impl Drop for Case {
 fn tell(findings: &Findings) {
     for index in &findings.wrong_indexes {
         tracing::warn!(
-            "{} does not fit its segment, and is rebuilt; no record is affected",
+            "index {} does not match its segment; rebuilding it; no records are affected",
             index.display()
         );
     }
     if let (Some(first), Some(last)) = (findings.holes.first(), findings.holes.last()) {
         tracing::error!(
             places = findings.holes.len(),
-            "{} is damaged at byte {}: {}; records from offset {} and below {} are affected; check the disk",
+            "segment {} is corrupt at byte {}: {}; offsets from {} up to {} (exclusive) are affected; check \
+             the disk",
             findings.sealed.path().display(),
             first.positions.start,
             first.fault,
@@ -110,7 +111,7 @@ impl Scrubber {
         match self.mend(partition, findings) {
             Ok(how) => {
                 // As loud as a warning: who has seen the damage waits for this.
-                tracing::warn!("{} is repaired: {how}", path.display());
+                tracing::warn!("segment {} is repaired: {how}", path.display());
                 partition.forget_damage(base);
                 Metrics::add(&self.metrics.scrubbing.repaired, 1);
                 return ControlFlow::Break(());
@@ -120,7 +121,7 @@ impl Scrubber {
             Err(error) => {
                 let why = format!("{error}; {}", error.remedy(findings));
                 if why != case.told {
-                    tracing::error!("{} is not repaired: {why}", path.display());
+                    tracing::error!("segment {} is not repaired: {why}", path.display());
                     case.told = why;
                 }
             }
@@ -138,7 +139,7 @@ impl Scrubber {
         if let Some(Err(error)) = partition.with_files(|replica, _| replica.seal_suspect(base, now_ms())) {
             let name = partition.topic_partition();
             tracing::warn!(
-                "the segment at {base} of {name} seems damaged, and cannot be sealed yet: {error}"
+                "{name}: segment {base} may be corrupt and cannot be rolled yet: {error}"
             );
         }
         let Some(sealed) = partition.sealed_segment(base) else {

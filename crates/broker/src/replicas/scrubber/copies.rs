@@ -17,7 +17,7 @@ const FETCH_BYTES: i32 = 1 << 20;
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a wait for an answer looks whether the broker stops.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
-const STOPS: &str = "this node stops";
+const STOPS: &str = "the node is shutting down";
 
 /// Another broker that has a replica.
 pub(super) struct Holder {
@@ -68,7 +68,7 @@ impl Copies {
         partition: &HostedPartition,
         offset: Offset,
     ) -> Result<Bytes, String> {
-        let address = holder.address.as_ref().ok_or("it does not serve")?;
+        let address = holder.address.as_ref().ok_or("the broker is unavailable")?;
         let name = partition.topic_partition();
         let request = FetchRequest {
             max_bytes: FETCH_BYTES,
@@ -107,8 +107,8 @@ fn records_of(response: FetchResponse) -> Result<Bytes, String> {
         .next();
     let code = data.as_ref().map_or(response.error_code, |data| data.error_code);
     if code != 0 {
-        let name = ErrorCode::from_code(code).map_or("an unknown error", ErrorCode::name);
-        return Err(format!("it answers {name}"));
+        let name = ErrorCode::from_code(code).map_or("unknown error code", ErrorCode::name);
+        return Err(format!("fetch failed: {name}"));
     }
     let records = data.and_then(|data| data.records);
     records.map_or(Ok(Bytes::new()), |it| {

@@ -16,7 +16,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 /// Why a segment stays as it is, for now.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum NotMended {
-    #[error("no other broker has the partition")]
+    #[error("no other broker has a replica")]
     Alone,
     #[error("{0}")]
     NoCopy(String),
@@ -29,14 +29,15 @@ impl NotMended {
     pub(super) fn remedy(&self, findings: &Findings) -> String {
         match self {
             NotMended::Alone => format!(
-                "the file is left as it is: stop the node and restore it from a backup, or set consumers that are stuck \
-                 there to offset {}, where the next segment begins",
+                "the file is unchanged; stop the node and restore it from a backup, or reset stuck consumers \
+                 to offset {}, the start of the next segment",
                 findings.sealed.offsets().end
             ),
-            NotMended::Repair(RepairError::Disk(_)) => "it is tried again, and needs room for a copy of the segment".to_owned(),
+            NotMended::Repair(RepairError::Disk(_)) =>
+                "will retry; the repair needs disk space for a copy of the segment".to_owned(),
             NotMended::NoCopy(_) | NotMended::Repair(_) => {
-                "it is tried again; if this lasts while another broker is in sync and sound, stop this one, remove the \
-                 partition's folder and start it again: it is copied anew"
+                "will retry; if this persists and another broker has a healthy in-sync replica, stop this \
+                 broker, delete the partition directory and restart to replicate it again"
                     .to_owned()
             }
         }
@@ -72,7 +73,7 @@ impl Scrubber {
         let log = log.flatten().ok_or(RepairError::Overtaken)?;
         if findings.holes.is_empty() {
             findings.rebuild_indexes(&log)?;
-            return Ok("its indexes are rebuilt".to_owned());
+            return Ok("rebuilt its indexes".to_owned());
         }
         if !self.dir.has_room_for(findings.sealed.size()) {
             return Err(RepairError::Disk(std::io::ErrorKind::StorageFull.into()).into());
@@ -94,7 +95,7 @@ impl Scrubber {
             .collect();
         done.map(|()| {
             format!(
-                "the damaged records are copied from {}",
+                "fetched the corrupt records again from {}",
                 Vec::from_iter(ids).join(" and ")
             )
         })
@@ -113,7 +114,7 @@ impl Scrubber {
                 _ if self.dir.scrubber.is_stopped() => return Err(RepairError::Overtaken.into()),
                 Ok(Likeness::Same) => return Ok(holder),
                 Ok(Likeness::Compacted) if holder.is_in_sync => compacted = compacted.or(Some(holder)),
-                Ok(Likeness::Compacted) => refusals.push(format!("broker {}: it is not in sync", holder.id)),
+                Ok(Likeness::Compacted) => refusals.push(format!("broker {}: not in the ISR", holder.id)),
                 Err(why) => refusals.push(format!("broker {}: {why}", holder.id)),
             }
         }

@@ -94,8 +94,8 @@ impl Replicas {
         dir.threads.lock().push(thread.spawn(move || {
             if catch_unwind(AssertUnwindSafe(|| scrubber.run())).is_err() {
                 tracing::error!(
-                    "{} is not scrubbed until this broker starts anew: the scrubber panicked; this is a bug, \
-                     please report it",
+                    "the scrubber panicked; log directory {} is not scrubbed until this broker restarts; \
+                     this is a bug, please report it",
                     scrubber.dir.log_dir().path().display()
                 );
             }
@@ -201,15 +201,15 @@ impl HostedPartition {
         let next = self.with(|replica, _| replica.log().reader().segment_after(segment));
         let way_on = match next.flatten() {
             Some(next) => format!(
-                "consumers that come there are refused until they are set to offset {next}, where the next segment \
-                 begins, until the records before it are deleted, or until it is repaired from another broker"
+                "fetches at this position fail until the segment is repaired from another broker or deleted; \
+                 to skip it, reset consumers to offset {next}, the start of the next segment"
             ),
-            None => "nothing behind can be read".to_owned(),
+            None => "the rest of the log is unreadable".to_owned(),
         };
         let folder = self.dir().log_dir().partition_path(self.topic_partition());
         let file = folder.join(format!("{:020}.log", segment.0));
         tracing::error!(
-            "{} is damaged at byte {position}: {error}; {way_on}",
+            "segment {} is corrupt at byte {position}: {error}; {way_on}",
             file.display()
         );
     }

@@ -165,7 +165,7 @@ impl Scrubber {
         {
             tracing::warn!(
                 left_out,
-                "{} cannot be checked, and is tried again later: {error}; if this goes on, check the disk",
+                "cannot verify segment {}: {error}; will retry; check the disk if this persists",
                 sealed.path().display()
             );
         }

@@ -20,8 +20,8 @@ pub(super) const NO_COPY: i64 = -1;
 /// What a producer is told.
 pub(super) const IS_A_COPY: Refusal = Refusal::fixed(
     ErrorCode::PolicyViolation,
-    "the topic is a copy of one in another cluster, and takes no records of its own: `gracchus mirror promote` ends that, \
-     as does deleting its setting mirror.source",
+    "the topic is a read-only mirror topic; to make it writable, run `gracchus mirror promote` or delete its \
+     mirror.source configuration",
 );
 
 impl Append {
@@ -41,7 +41,8 @@ impl Append {
         if !config.is_copy {
             // Who does not lead may not have heard of the setting either.
             let why =
-                "the topic has no mirror.source, so it takes no copies: it was promoted, or is no mirror's";
+                "cannot append mirrored records: the topic has no mirror.source (it was promoted, or is not \
+                 a mirror topic)";
             return match partition.led_in() {
                 Some(_) => refused(data.index, Refusal::fixed(ErrorCode::PolicyViolation, why)),
                 None => failed(data.index, ErrorCode::NotLeaderOrFollower),
@@ -76,11 +77,11 @@ impl Append {
         if self.acks != Acks::All {
             return Err(Refusal::fixed(
                 ErrorCode::InvalidRequiredAcks,
-                "copies need acks=all",
+                "mirrored records require acks=all",
             ));
         }
         if data.mirrored_after < 0 || self.transactional_id.is_some() {
-            let why = "copies follow an offset of 0 or more, and are in no transaction";
+            let why = "mirrored records require a non-negative offset and cannot be transactional";
             return Err(Refusal::fixed(ErrorCode::InvalidRequest, why));
         }
         let records = data

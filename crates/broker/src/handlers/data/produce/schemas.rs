@@ -94,7 +94,7 @@ impl Checks {
                     Some(_) => {
                         found.fault(
                             index,
-                            format!("the {part} does not begin with the id of a schema"),
+                            format!("the record {part} does not start with a schema id"),
                         );
                         break;
                     }
@@ -110,7 +110,7 @@ impl Checks {
                         let subject = format!("{}-{part}", named.topic);
                         found.fault(
                             index,
-                            format!("the subject {subject} has no schema with the id {id}"),
+                            format!("schema id {id} is not registered under subject {subject}"),
                         );
                         break;
                     }
@@ -177,7 +177,7 @@ impl Append {
         let Some(found) = found else {
             return Some(refused(
                 ErrorCode::InvalidRecord,
-                "the records cannot be read".into(),
+                "cannot decode the records for schema validation".into(),
             ));
         };
         if is_hurried {
@@ -199,7 +199,7 @@ impl Append {
             // The one code after which every client sends again and knows that nothing was written.
             refused(
                 ErrorCode::NotEnoughReplicas,
-                "the schema registry does not answer: send it again".into(),
+                "the schema registry is unavailable; retry the request".into(),
             )
         })
     }

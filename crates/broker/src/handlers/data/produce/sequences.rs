@@ -29,7 +29,7 @@ pub(super) fn refuse(
             if batch.is_some_and(|batch| partition.follows_refused(batch, *expected)) {
                 return PartitionProduceResponse {
                     error_message: Some(Str::from_static(
-                        "a batch before this one was refused: send both again",
+                        "an earlier batch from this producer was rejected; retry both batches",
                     )),
                     ..failed(index, ErrorCode::NotEnoughReplicas)
                 };
