@@ -22,10 +22,10 @@ pub struct Property {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PropertiesError {
     /// `\u` without a character's number.
-    #[error("line {0} has \\u without four hexadecimal digits after it; a backslash itself is written \\\\")]
+    #[error("line {0}: \\u must be followed by four hexadecimal digits; write a literal backslash as \\\\")]
     Escape(usize),
     /// An encoding of two bytes a character, which Windows calls Unicode.
-    #[error("it is text in UTF-16; save it as UTF-8")]
+    #[error("the file is encoded as UTF-16; save it as UTF-8")]
     Utf16,
 }
 

@@ -27,16 +27,16 @@ pub fn is_internal(name: &str) -> bool {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum TopicNameError {
     /// The empty text.
-    #[error("topic name is empty; name it with 1 to {TOPIC_NAME_MAX} characters of a-z A-Z 0-9 . _ -")]
+    #[error("topic name is empty; use 1 to {TOPIC_NAME_MAX} characters from a-z A-Z 0-9 . _ -")]
     Empty,
     /// `.` or `..`, which are folders.
     #[error("topic name cannot be \".\" or \"..\"")]
     Dots,
     /// More than [`TOPIC_NAME_MAX`] characters.
-    #[error("topic name has {0} characters, the longest allowed has {TOPIC_NAME_MAX}")]
+    #[error("topic name has {0} characters; the maximum is {TOPIC_NAME_MAX}")]
     TooLong(usize),
     /// A character outside `[a-zA-Z0-9._-]`.
-    #[error("topic name has the character {0:?}; allowed are a-z A-Z 0-9 . _ -")]
+    #[error("topic name contains the invalid character {0:?}; use only a-z A-Z 0-9 . _ -")]
     Character(char),
 }
 

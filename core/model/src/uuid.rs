@@ -15,7 +15,8 @@ pub struct Uuid(pub [u8; 16]);
 /// The text is not 22 characters of URL-safe base64.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{0}` is not an id: expected 22 characters of URL-safe base64, such as `gracchus storage random-uuid` prints"
+    "`{0}` is not a valid id: expected 22 characters of URL-safe base64, as printed by `gracchus storage \
+     random-uuid`"
 )]
 pub struct ParseUuidError(String);
 

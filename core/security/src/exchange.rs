@@ -19,6 +19,8 @@ pub struct Refusal {
     pub told: String,
     /// What this side's log may say.
     pub reason: String,
+    /// The user who tried to authenticate, if that user exists: an unknown name may be a misplaced password.
+    pub user: Option<String>,
 }
 
 impl Refusal {
@@ -28,7 +30,14 @@ impl Refusal {
         Refusal {
             told: reason.clone(),
             reason,
+            user: None,
         }
+    }
+
+    /// Names the existing user who tried to authenticate.
+    pub(crate) fn with_user(mut self, user: &str) -> Refusal {
+        self.user = Some(user.to_owned());
+        self
     }
 
     /// A client wants to act as somebody else than it proves to be (CVE-2017-12610).

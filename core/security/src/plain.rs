@@ -58,9 +58,10 @@ impl ServerExchange for PlainServer {
                 told: "Authentication failed: Invalid username or password".to_owned(),
                 // An unknown name may be a password in the wrong field.
                 reason: match known {
-                    Some(_) => format!("a wrong password for the user {name:?}"),
-                    None => "a user who is not known".to_owned(),
+                    Some(_) => format!("invalid password for user {name:?}"),
+                    None => "unknown user".to_owned(),
                 },
+                user: known.map(|_| name.to_owned()),
             });
         }
         if !acts_as.is_empty() && acts_as != name {

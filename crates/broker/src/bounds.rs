@@ -37,14 +37,14 @@ const FULL: &str = "GROUP_MAX_SIZE_REACHED";
 const INVALID: &str = "INVALID_REQUEST";
 const NO_PATTERN: &str = "INVALID_REGULAR_EXPRESSION";
 const NO_TOPOLOGY: &str = "STREAMS_INVALID_TOPOLOGY";
-const NO_SETTING: &str = "the group's setting is refused";
+const NO_SETTING: &str = "the group configuration is rejected";
 const NO_SESSION: &str = "SHARE_SESSION_LIMIT_REACHED";
-const UNKNOWN: &str = "UNKNOWN_SERVER_ERROR, with words that say so";
+const UNKNOWN: &str = "UNKNOWN_SERVER_ERROR with an explanatory message";
 
 /// All bounds, under their titles.
 pub fn chapters() -> [(&'static str, Vec<Bound>); 7] {
     [
-        ("Groups of every kind", of_all_groups()),
+        ("All group types", of_all_groups()),
         ("Classic groups", of_classic_groups()),
         ("Consumer groups", of_consumer_groups()),
         ("Streams groups", of_streams_groups()),
@@ -58,43 +58,43 @@ pub fn chapters() -> [(&'static str, Vec<Bound>); 7] {
 fn of_all_groups() -> Vec<Bound> {
     let config = GroupConfig::default();
     vec![
-        ("the id of a group", Bytes(GroupConfig::MAX_GROUP_ID_BYTES), "INVALID_GROUP_ID"),
-        ("what the members of one group say and are assigned; no more than seven eighths of `offsets.topic.segment.bytes`",
-            Bytes(config.max_group_bytes), "GROUP_MAX_SIZE_REACHED; where assignments do not fit, the old ones stay and the log says so"),
-        ("the same of all groups of a node", Bytes(config.max_node_bytes), "the same"),
-        ("what one member says, unless its group is classic", Bytes(GroupConfig::MAX_MEMBER_BYTES), FULL),
-        ("the committed offsets of a node; those that are there may grow by half of it",
+        ("group id length", Bytes(GroupConfig::MAX_GROUP_ID_BYTES), "INVALID_GROUP_ID"),
+        ("member metadata and assignments per group; also limited to 7/8 of `offsets.topic.segment.bytes`",
+            Bytes(config.max_group_bytes), "GROUP_MAX_SIZE_REACHED; if a new assignment does not fit, the previous one is kept and this is logged"),
+        ("member metadata and assignments of all groups on a node", Bytes(config.max_node_bytes), "as for one group"),
+        ("metadata per member, except in classic groups", Bytes(GroupConfig::MAX_MEMBER_BYTES), FULL),
+        ("committed offsets per node; existing offsets may exceed the limit by 50%",
             Bytes(config.max_node_offset_bytes), "INVALID_COMMIT_OFFSET_SIZE"),
-        ("the metadata of one offset", Key("offset.metadata.max.bytes"), "OFFSET_METADATA_TOO_LARGE"),
-        ("how long an offset is kept that is not in use", Key("offsets.retention.minutes"), "it is forgotten"),
-        ("how long a decision waits to be durable", Key("offsets.commit.timeout.ms"), "COORDINATOR_NOT_AVAILABLE"),
-        ("one answer that describes groups; each member is told with all topics that it names", Bytes(ELEMENT_BYTES_MAX), INVALID),
+        ("metadata per committed offset", Key("offset.metadata.max.bytes"), "OFFSET_METADATA_TOO_LARGE"),
+        ("retention of unused offsets", Key("offsets.retention.minutes"), "the offset expires"),
+        ("time for a coordinator write to become durable", Key("offsets.commit.timeout.ms"), "COORDINATOR_NOT_AVAILABLE"),
+        ("size of a response that describes groups, which lists every subscribed topic for each member", Bytes(ELEMENT_BYTES_MAX), INVALID),
     ]
 }
 
 #[rustfmt::skip]
 fn of_classic_groups() -> Vec<Bound> {
     vec![
-        ("members, and ids given out; each member's subscription counts by itself toward the group's bytes, of which a sixteenth is left for assignments",
+        ("members, including pending member ids; each member's subscription counts separately toward the group's size limit, of which 1/16 is reserved for assignments",
             KeyOr("group.max.size", GroupConfig::MAX_MEMBERS), FULL),
-        ("a client id, an instance id, the name or type of a protocol", Bytes(GroupConfig::MAX_NAME_BYTES), INVALID),
-        ("a member's session", Range("group.*.session.timeout.ms"), "INVALID_SESSION_TIMEOUT"),
-        ("a group that becomes a consumer group while it has members", Bytes(GroupConfig::MAX_UPGRADE_BYTES), "GROUP_ID_NOT_FOUND"),
+        ("length of a client id, group instance id, protocol name or protocol type", Bytes(GroupConfig::MAX_NAME_BYTES), INVALID),
+        ("session timeout", Range("group.*.session.timeout.ms"), "INVALID_SESSION_TIMEOUT"),
+        ("size of a non-empty group that migrates to the consumer protocol", Bytes(GroupConfig::MAX_UPGRADE_BYTES), "GROUP_ID_NOT_FOUND"),
     ]
 }
 
 #[rustfmt::skip]
 fn of_consumer_groups() -> Vec<Bound> {
     vec![
-        ("members; equal subscriptions count once toward the group's bytes",
+        ("members; identical subscriptions count once toward the group's size limit",
             KeyOr("group.consumer.max.size", GroupConfig::default().max_consumer_members), FULL),
-        ("different regular expressions in one group", Count(GroupConfig::MAX_PATTERNS), FULL),
-        ("the text of a regular expression", Bytes(OF_NAMES.text_bytes), NO_PATTERN),
-        ("its memory once compiled", Bytes(OF_NAMES.compiled_bytes), NO_PATTERN),
-        ("the places at which it tries one letter", Count(OF_NAMES.width), NO_PATTERN),
-        ("the session", Range("group.consumer.*.session.timeout.ms"), NO_SETTING),
-        ("the interval of heartbeats", Range("group.consumer.*.heartbeat.interval.ms"), NO_SETTING),
-        ("the interval of assignments", Range("group.consumer.*.assignment.interval.ms"), NO_SETTING),
+        ("distinct regular expressions per group", Count(GroupConfig::MAX_PATTERNS), FULL),
+        ("length of a regular expression", Bytes(OF_NAMES.text_bytes), NO_PATTERN),
+        ("compiled size of a regular expression", Bytes(OF_NAMES.compiled_bytes), NO_PATTERN),
+        ("positions in a regular expression that are tried for one input character", Count(OF_NAMES.width), NO_PATTERN),
+        ("session timeout", Range("group.consumer.*.session.timeout.ms"), NO_SETTING),
+        ("heartbeat interval", Range("group.consumer.*.heartbeat.interval.ms"), NO_SETTING),
+        ("assignment interval", Range("group.consumer.*.assignment.interval.ms"), NO_SETTING),
     ]
 }
 
@@ -102,65 +102,65 @@ fn of_consumer_groups() -> Vec<Bound> {
 fn of_streams_groups() -> Vec<Bound> {
     vec![
         ("members", KeyOr("group.streams.max.size", GroupConfig::default().max_streams_members), FULL),
-        ("members of a group that is told each change of its endpoints", Count(GroupConfig::MAX_MEMBERS_TOLD_EACH_STEP),
-            "it is told them whenever it is stable"),
-        ("a topology", Bytes(GroupConfig::MAX_MEMBER_BYTES), NO_TOPOLOGY),
-        ("its description", Bytes(GroupConfig::MAX_MEMBER_BYTES), "it is not kept"),
-        ("the id of a subtopology", Bytes(Topology::MAX_ID_BYTES), NO_TOPOLOGY),
-        ("tasks that a heartbeat names", Count(MAX_TASKS), INVALID),
-        ("the host of a member's endpoint", Bytes(MAX_HOST_BYTES), INVALID),
-        ("standbys of a task", Key("group.streams.max.standby.replicas"), NO_SETTING),
-        ("tasks that are warmed up at a time", Key("group.streams.max.warmup.replicas"), NO_SETTING),
-        ("the least interval of reports on tasks", Key("group.streams.min.task.offset.interval.ms"), NO_SETTING),
-        ("the session", Range("group.streams.*.session.timeout.ms"), NO_SETTING),
-        ("the interval of heartbeats", Range("group.streams.*.heartbeat.interval.ms"), NO_SETTING),
-        ("the interval of assignments", Range("group.streams.*.assignment.interval.ms"), NO_SETTING),
+        ("members up to which every endpoint change is sent immediately", Count(GroupConfig::MAX_MEMBERS_TOLD_EACH_STEP),
+            "endpoints are sent whenever the group is stable"),
+        ("topology size", Bytes(GroupConfig::MAX_MEMBER_BYTES), NO_TOPOLOGY),
+        ("topology description size", Bytes(GroupConfig::MAX_MEMBER_BYTES), "the description is not stored"),
+        ("subtopology id length", Bytes(Topology::MAX_ID_BYTES), NO_TOPOLOGY),
+        ("tasks per heartbeat", Count(MAX_TASKS), INVALID),
+        ("host name length of a member's endpoint", Bytes(MAX_HOST_BYTES), INVALID),
+        ("standby replicas per task", Key("group.streams.max.standby.replicas"), NO_SETTING),
+        ("concurrent warm-up tasks", Key("group.streams.max.warmup.replicas"), NO_SETTING),
+        ("minimum task offset reporting interval", Key("group.streams.min.task.offset.interval.ms"), NO_SETTING),
+        ("session timeout", Range("group.streams.*.session.timeout.ms"), NO_SETTING),
+        ("heartbeat interval", Range("group.streams.*.heartbeat.interval.ms"), NO_SETTING),
+        ("assignment interval", Range("group.streams.*.assignment.interval.ms"), NO_SETTING),
     ]
 }
 
 #[rustfmt::skip]
 fn of_share_groups() -> Vec<Bound> {
     vec![
-        ("members; equal subscriptions count once toward the group's bytes", Key("group.share.max.size"), FULL),
-        ("the id of a member", Bytes(MEMBER_ID_MAX), INVALID),
-        ("names in the different subscriptions of one group together", Count(GroupConfig::MAX_SHARE_NAMES), FULL),
-        ("partitions that one group has state of", Count(GroupConfig::MAX_SHARE_PARTITIONS),
-            "the others are not assigned, and the log says so"),
-        ("the session", Range("group.share.*.session.timeout.ms"), NO_SETTING),
-        ("the interval of heartbeats", Range("group.share.*.heartbeat.interval.ms"), NO_SETTING),
-        ("the interval of assignments", Range("group.share.*.assignment.interval.ms"), NO_SETTING),
+        ("members; identical subscriptions count once toward the group's size limit", Key("group.share.max.size"), FULL),
+        ("member id length", Bytes(MEMBER_ID_MAX), INVALID),
+        ("topic names across a group's distinct subscriptions", Count(GroupConfig::MAX_SHARE_NAMES), FULL),
+        ("partitions with state per group", Count(GroupConfig::MAX_SHARE_PARTITIONS),
+            "further partitions are not assigned, and this is logged"),
+        ("session timeout", Range("group.share.*.session.timeout.ms"), NO_SETTING),
+        ("heartbeat interval", Range("group.share.*.heartbeat.interval.ms"), NO_SETTING),
+        ("assignment interval", Range("group.share.*.assignment.interval.ms"), NO_SETTING),
     ]
 }
 
 #[rustfmt::skip]
 fn of_share_partitions() -> Vec<Bound> {
     vec![
-        ("share sessions of a broker", Key("group.share.max.share.sessions"), NO_SESSION),
-        ("partitions of one session", Count(share::PARTITIONS_OF_ONE_MAX), NO_SESSION),
-        ("those of them that the broker has not heard of", Count(UNKNOWN_PARTITIONS_MAX), NO_SESSION),
-        ("partitions of all sessions of a broker", Count(SESSION_PARTITIONS_MAX), NO_SESSION),
-        ("share partitions that a broker leads", Count(SHARE_PARTITIONS_MAX), UNKNOWN),
-        ("records in flight in one share partition", Key("group.share.partition.max.record.locks"), "no more are given out"),
-        ("what a group may choose for that", Range("group.share.*.partition.max.record.locks"), NO_SETTING),
-        ("records of a batch that is given whole beyond that", Count(share::OVERSHOOT_MAX as usize), "the batch is given in parts"),
-        ("deliveries of a record", Key("group.share.delivery.count.limit"), "it is given up"),
-        ("what a group may choose for that", Range("group.share.*.delivery.count.limit"), NO_SETTING),
-        ("the lock of a record", Range("group.share.*.record.lock.duration.ms"), NO_SETTING),
-        ("stretches of records in the state of one share partition", Count(ShareConfig::MAX_BATCHES), UNKNOWN),
-        ("the state that a node keeps; share partitions that are there may grow by half of it",
+        ("share sessions per broker", Key("group.share.max.share.sessions"), NO_SESSION),
+        ("partitions per session", Count(share::PARTITIONS_OF_ONE_MAX), NO_SESSION),
+        ("partitions per session that are unknown to the broker", Count(UNKNOWN_PARTITIONS_MAX), NO_SESSION),
+        ("partitions across all sessions of a broker", Count(SESSION_PARTITIONS_MAX), NO_SESSION),
+        ("share partitions led by a broker", Count(SHARE_PARTITIONS_MAX), UNKNOWN),
+        ("in-flight records per share partition", Key("group.share.partition.max.record.locks"), "no further records are delivered"),
+        ("group override of the in-flight record limit", Range("group.share.*.partition.max.record.locks"), NO_SETTING),
+        ("records in a batch that is delivered whole despite the in-flight limit", Count(share::OVERSHOOT_MAX as usize), "the batch is delivered in parts"),
+        ("delivery attempts per record", Key("group.share.delivery.count.limit"), "the record is archived"),
+        ("group override of the delivery attempt limit", Range("group.share.*.delivery.count.limit"), NO_SETTING),
+        ("acquisition lock duration", Range("group.share.*.record.lock.duration.ms"), NO_SETTING),
+        ("state batches per share partition", Count(ShareConfig::MAX_BATCHES), UNKNOWN),
+        ("share state per node; existing share partitions may exceed the limit by 50%",
             Bytes(ShareConfig::default().max_node_bytes), UNKNOWN),
-        ("how long a change of state waits to be durable", Key("share.coordinator.write.timeout.ms"), "COORDINATOR_NOT_AVAILABLE"),
+        ("time for a state write to become durable", Key("share.coordinator.write.timeout.ms"), "COORDINATOR_NOT_AVAILABLE"),
     ]
 }
 
 #[rustfmt::skip]
 fn of_transactions() -> Vec<Bound> {
     vec![
-        ("a transactional id", Bytes(TransactionConfig::MAX_ID_BYTES), INVALID),
-        ("all ids of a node with their transactions; those that are there may take half as much again",
+        ("transactional id length", Bytes(TransactionConfig::MAX_ID_BYTES), INVALID),
+        ("transactional ids and their transactions per node; existing ids may exceed the limit by 50%",
             Bytes(TransactionConfig::default().max_node_bytes), "POLICY_VIOLATION"),
-        ("the time-out that a producer may choose", Key("transaction.max.timeout.ms"), "INVALID_TRANSACTION_TIMEOUT"),
-        ("how long an id is kept that is not used", Key("transactional.id.expiration.ms"), "it is forgotten"),
-        ("how long the pattern of a ListTransactions is matched", Time(MATCHING_MAX), INVALID),
+        ("transaction timeout", Key("transaction.max.timeout.ms"), "INVALID_TRANSACTION_TIMEOUT"),
+        ("retention of an unused transactional id", Key("transactional.id.expiration.ms"), "the transactional id expires"),
+        ("time to match the pattern of a ListTransactions request", Time(MATCHING_MAX), INVALID),
     ]
 }

@@ -88,7 +88,7 @@ impl FormatOptions {
 #[derive(Debug, thiserror::Error)]
 pub enum FormatError {
     /// The empty id.
-    #[error("the cluster id is empty: take one from `gracchus storage random-uuid`")]
+    #[error("the cluster id is empty; generate one with `gracchus storage random-uuid`")]
     ClusterId,
     /// A directory that is formatted.
     #[error("Log directory {} is already formatted. Use --ignore-formatted to ignore this directory and format the others.", .0.display())]
@@ -106,7 +106,8 @@ pub enum FormatError {
         found: String,
     },
     /// A directory with partitions that nobody knows the owner of.
-    #[error("{} holds the partition {folder} but no meta.properties: move its content away, or name another directory in log.dirs", path.display())]
+    #[error("{} contains partition {folder} but no meta.properties; move its contents elsewhere, or use \
+         another directory in log.dirs", path.display())]
     NotEmpty {
         /// The directory.
         path: PathBuf,
@@ -140,7 +141,7 @@ pub enum FormatError {
     #[error(transparent)]
     Log(#[from] LogError),
     /// The system gives no random numbers.
-    #[error("the system gives no random numbers: {0}")]
+    #[error("cannot get random bytes from the operating system: {0}")]
     Entropy(#[from] getrandom::Error),
 }
 
@@ -247,7 +248,7 @@ fn check_same(
     let content = disk.read(&file).map_err(failed(&file))?;
     let meta = MetaProperties::parse(&content).map_err(|error| {
         FormatError::Option(format!(
-            "{} is damaged: {error}; restore it, or remove the directory",
+            "{} is corrupt: {error}; restore it, or remove the directory",
             file.display()
         ))
     })?;
@@ -317,8 +318,9 @@ impl Plan {
         }
         let has_ensemble = config.quorum.zookeeper.is_some();
         if has_ensemble && options.initial_controllers != InitialControllers::Configured {
-            let text = "with zookeeper.connect there are no voters: leave out --standalone, --initial-controllers and \
-                        --no-initial-controllers, or just start the node, which formats itself";
+            let text = "a cluster with zookeeper.connect has no voters; omit --standalone, \
+                 --initial-controllers and --no-initial-controllers, or just start the node, which \
+                 formats its directories automatically";
             return Err(FormatError::Voters(text.to_owned()));
         }
         let configured = !config.quorum.voters.is_empty() || has_ensemble;

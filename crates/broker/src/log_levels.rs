@@ -69,8 +69,8 @@ pub(crate) fn set(part: &str, level: Option<&str>) {
         printer.set(part, level.and_then(named));
         // Told at any level but the lowest: who looks for missing lines finds where they ended.
         tracing::error!(
-            "{part} is logged at level {} from now on",
-            level.unwrap_or("of the others")
+            "log level of {part} changed to {}",
+            level.unwrap_or("the root logger's level")
         );
     }
 }

@@ -107,7 +107,7 @@ impl Progress {
             (Step::Opens, _) => {
                 let [opened, found] = [&self.opening.opened, &self.opening.found];
                 Some(format!(
-                    "recovering: {} of {} partitions are open after {} s",
+                    "recovering: {} of {} partitions loaded after {} s",
                     opened.load(Ordering::Relaxed),
                     found.load(Ordering::Relaxed),
                     since.elapsed().as_secs()
@@ -177,12 +177,12 @@ fn has_leader(node: &Node) -> bool {
 
 fn is_fenced(node: &Node) -> Option<String> {
     if *node.withdrawn.borrow() {
-        return Some("fenced: a disk does not respond (log.dir.hang.timeout.ms)".to_owned());
+        return Some("fenced: a disk is not responding (log.dir.hang.timeout.ms)".to_owned());
     }
     let image = node.metadata.image();
     let broker = image.cluster.broker(node.config.node_id);
     let is_serving = broker.is_some_and(|broker| !broker.fenced);
-    (!is_serving).then(|| "fenced: the controller has not heard of this broker for too long".to_owned())
+    (!is_serving).then(|| "fenced: the controller has not received a recent heartbeat from this broker".to_owned())
 }
 
 /// What the quorum lacks, if it does.
@@ -195,7 +195,7 @@ async fn quorum(node: &Node) -> Option<String> {
             leader.id, standing.committed_end
         )),
         None => Some(format!(
-            "no quorum: nobody leads in epoch {}; {}",
+            "no quorum: no leader in epoch {}; {}",
             standing.epoch,
             missing(node).await
         )),
@@ -205,7 +205,7 @@ async fn quorum(node: &Node) -> Option<String> {
 /// The other controllers that take no connection.
 async fn missing(node: &Node) -> String {
     if node.config.quorum.zookeeper.is_some() {
-        return "ZooKeeper names no controller that answers, or cannot be reached".to_owned();
+        return "ZooKeeper is unreachable, or no responding controller is registered in it".to_owned();
     }
     let voters = node
         .controller
@@ -227,8 +227,8 @@ async fn missing(node: &Node) -> String {
         }
     }
     match missing.is_empty() {
-        true => "all controllers can be reached, and elect one".to_owned(),
-        false => format!("these controllers cannot be reached: {}", missing.join(", ")),
+        true => "all controllers are reachable, and an election is in progress".to_owned(),
+        false => format!("unreachable controllers: {}", missing.join(", ")),
     }
 }
 
@@ -255,7 +255,7 @@ impl Probes {
             let pages = pages.handle.clone();
             answers.handle.spawn(async {
                 let Err(error) = serve(socket, progress, pages).await;
-                tracing::error!("probes are not answered any more: {error}");
+                tracing::error!("http.listener stopped serving health checks: {error}");
             });
         }
         Ok(Probes {
@@ -377,7 +377,7 @@ async fn answer(
         "/metrics" => return Ok(metrics(progress, pages).await),
         _ => (
             StatusCode::NOT_FOUND,
-            "there are /livez, /readyz, /can-restart and /metrics".to_owned(),
+            "not found; the endpoints are /livez, /readyz, /can-restart and /metrics".to_owned(),
         ),
     };
     Ok(response(status, "text/plain; charset=utf-8", text + "\n"))
@@ -385,7 +385,7 @@ async fn answer(
 
 async fn can_restart(progress: &Progress, asked: Option<RestartQuery>) -> (StatusCode, String) {
     let Some(asked) = asked else {
-        let usage = "it takes node=ID, wait=SECONDS and allow-unavoidable";
+        let usage = "invalid query; the parameters are node=ID, wait=SECONDS and allow-unavoidable";
         return (StatusCode::BAD_REQUEST, usage.to_owned());
     };
     let begun = Instant::now();
@@ -595,7 +595,7 @@ mod tests {
         ]);
         // It waits for as long as the process of these tests lives.
         std::thread::spawn(|| Broker::start(config).map(drop));
-        let is_missing = format!("these controllers cannot be reached: 2 ({other})");
+        let is_missing = format!("unreachable controllers: 2 ({other})");
         let patience = Instant::now() + Duration::from_secs(20);
         loop {
             let told = ask(address, "/readyz");

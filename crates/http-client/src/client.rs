@@ -231,16 +231,16 @@ fn redirect(from: &Url, location: &[u8], method: &str, followed: usize) -> Resul
     let origin = to.origin();
     if method != "GET" {
         Err(format!(
-            "only GET is redirected, not {method}; configure the final URL, at {origin}"
+            "only GET requests follow redirects, not {method}; configure the final URL at {origin}"
         ))
     } else if followed >= REDIRECTS_MAX {
         Err(format!("the limit is {REDIRECTS_MAX} redirects"))
     } else if from.is_https() && !to.is_https() {
-        Err(format!("it leads from https to {origin}"))
+        Err(format!("it redirects from https to {origin}"))
     } else if !to.is_https() && from.is_loopback() != to.is_loopback() {
         // Callers allow plain HTTP on loopback because it stays on the machine.
         Err(format!(
-            "it leads between loopback and the network without TLS, to {origin}"
+            "it redirects between loopback and the network without TLS, to {origin}"
         ))
     } else {
         Ok(to)
@@ -257,8 +257,8 @@ mod tests {
             ("https://a.test/x/y?q", "../z w?r#f", "https://a.test:443/z%20w?r"),
             ("https://a.test/x", "//b.test", "https://b.test:443/"),
             ("http://localhost", "https://a.test", "https://a.test:443/"),
-            ("http://localhost", "http://a.test", "it leads between loopback"),
-            ("http://a.test", "http://localhost", "it leads between loopback"),
+            ("http://localhost", "http://a.test", "it redirects between loopback"),
+            ("http://a.test", "http://localhost", "it redirects between loopback"),
             ("https://a.test", "file:///keys", "its Location"),
             ("https://a.test", "https://u:p@a.test", "its Location"),
         ] {

@@ -10,7 +10,7 @@ pub enum Error {
     #[error("{0}")]
     Config(String),
     /// The server redirects in a way that is not allowed. A retry cannot succeed.
-    #[error("the redirect with status {status} is not followed: {reason}")]
+    #[error("refusing to follow a redirect (status {status}): {reason}")]
     Redirect { status: u16, reason: String },
     /// The connection failed or timed out, or the response is malformed or too large.
     #[error("{0}")]
@@ -22,7 +22,7 @@ pub(crate) fn describe(error: ureq::Error) -> String {
         ureq::Error::Timeout(_) => "timed out".to_owned(),
         ureq::Error::Io(error) if error.kind() == ErrorKind::UnexpectedEof => error.kind().to_string(),
         ureq::Error::Io(error) => error.to_string(),
-        ureq::Error::Protocol(_) => "it does not answer in HTTP; check the scheme and the port".to_owned(),
+        ureq::Error::Protocol(_) => "the response is not valid HTTP; check the scheme and the port".to_owned(),
         other => other.to_string(),
     }
 }

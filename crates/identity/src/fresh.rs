@@ -98,7 +98,7 @@ impl<T> Fresh<T> {
                 Err(problem) => {
                     failures = failures.saturating_add(1);
                     if failures.is_power_of_two() {
-                        tracing::warn!(failures, "{problem}; the keys that are known stay in use");
+                        tracing::warn!(failures, "{problem}; continuing with the cached keys");
                     }
                 }
             }
@@ -133,7 +133,7 @@ impl<T: Send + Sync + 'static> Keeper<T> {
         let thread = thread::Builder::new()
             .name(name.to_owned())
             .spawn(move || kept.keep(pace, load));
-        let thread = thread.map_err(|error| format!("cannot start the thread that reloads it: {error}"))?;
+        let thread = thread.map_err(|error| format!("cannot start the key refresh thread: {error}"))?;
         Ok(Keeper {
             fresh,
             thread: Some(thread),
@@ -152,7 +152,7 @@ impl<T> Drop for Keeper<T> {
         // A load has a deadline, and the thread ends after it.
         let thread = self.thread.take().filter(|it| !is_loading || it.is_finished());
         if thread.is_some_and(|thread| thread.join().is_err()) {
-            tracing::error!("the thread that reloads keys has panicked");
+            tracing::error!("the key refresh thread panicked");
         }
     }
 }

@@ -49,7 +49,7 @@ impl<T> Held<T> {
                 let Some(held) = slot.as_ref().filter(|it| now < it.ends_ms) else {
                     return Err(error);
                 };
-                tracing::warn!("{error}; logging in with what was obtained before");
+                tracing::warn!("{error}; authenticating with the cached credentials");
                 held.renew_ms
                     .store(held.ends_ms.min(now + RETRY_MS), Ordering::Relaxed);
                 Ok(Arc::clone(held))

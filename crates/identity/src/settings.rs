@@ -26,7 +26,7 @@ pub(crate) fn number(settings: Settings<'_>, key: &str, default: u32) -> Result<
     };
     let number: u64 = value
         .parse()
-        .map_err(|_| wrong(key, format!("`{value}` is no whole number of 0 or more")))?;
+        .map_err(|_| wrong(key, format!("`{value}` is not a non-negative integer")))?;
     Ok(u32::try_from(number).unwrap_or(u32::MAX))
 }
 
@@ -40,7 +40,7 @@ pub(crate) fn window(settings: Settings<'_>, key: &str) -> Result<f64, SettingEr
         return Ok(0.8);
     };
     let factor = value.parse().ok().filter(|it| (0.0..=1.0).contains(it));
-    factor.ok_or_else(|| wrong(key, format!("`{value}` is no number from 0 to 1")))
+    factor.ok_or_else(|| wrong(key, format!("`{value}` is not a number from 0 to 1")))
 }
 
 /// What Apache Kafka takes from a system property of Java: here a key of that name, or `-Dname=value` in `KAFKA_OPTS`.

@@ -41,7 +41,7 @@ pub(crate) fn read_text(path: &Path) -> Result<String, String> {
 fn regular(path: &Path) -> Result<&Path, String> {
     match path.metadata() {
         Ok(found) if !found.is_file() => {
-            Err(format!("cannot read {}: it is no regular file", path.display()))
+            Err(format!("cannot read {}: not a regular file", path.display()))
         }
         _ => Ok(path),
     }
@@ -55,7 +55,7 @@ pub(crate) struct Call {
 
 impl Call {
     pub(crate) fn open(address: &str, to_connect: Duration, to_talk: Duration) -> io::Result<Call> {
-        let mut last = io::Error::other("the name has no address");
+        let mut last = io::Error::other("the host name resolves to no address");
         for address in address.to_socket_addrs()?.take(4) {
             match TcpStream::connect_timeout(&address, to_connect) {
                 Ok(stream) => {

@@ -117,7 +117,7 @@ impl<'a> Providers<'a> {
                     let property = property.map_err(|error| error.to_string())?;
                     found = (property.key == key).then_some(property.value).or(found);
                 }
-                found.ok_or_else(|| "the file has no such key".to_owned())
+                found.ok_or_else(|| "key not found in the file".to_owned())
             }
             Some("DirectoryConfigProvider") => {
                 if !Path::new(key).components().eq([Component::Normal(key.as_ref())]) {
@@ -278,7 +278,7 @@ mod tests {
             ("${dir:@/in:../inside}", None, "name of a file"),
             ("${dir:@/in:big}", None, "limit of 1 MiB"),
             ("${file:@/in:a}", None, "not a regular file"),
-            ("hush ${file:@/in/password:a}", None, "no such key"),
+            ("hush ${file:@/in/password:a}", None, "key not found"),
             ("${env:NOT_OK}", None, "allowlist.pattern"),
             ("${env:UNSET}", None, "not set"),
             ("${vault:a}", None, "vault.class is not set"),

@@ -27,10 +27,10 @@ const PAGE: usize = 4096;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FrameError {
     /// A length below zero.
-    #[error("a frame with the negative length {0}")]
+    #[error("invalid frame length {0}")]
     Negative(i32),
     /// A length above the limit.
-    #[error("a frame of {length} bytes where {limit} are allowed{}", looks_like_suffix(.prefix))]
+    #[error("frame of {length} bytes exceeds the limit of {limit} bytes{}", looks_like_suffix(.prefix))]
     TooLarge {
         /// The declared length.
         length: usize,

@@ -101,7 +101,7 @@ pub fn check(key: &str, value: &str) -> Result<(), SettingError> {
         true => Ok(()),
         false => Err(wrong(
             key,
-            "unknown security setting; correct its name or remove it",
+            "unknown security configuration key; correct its name or remove it",
         )),
     }
 }

@@ -241,7 +241,7 @@ impl SendQueue {
             // `sendfile` says so when the file ends before the range does: the frame can never be completed.
             return Err(io::Error::new(
                 io::ErrorKind::UnexpectedEof,
-                "a file to send from is shorter than promised",
+                "the file ended before the range being sent",
             ));
         }
         self.bytes = self.bytes.saturating_sub(count);
@@ -279,14 +279,14 @@ fn send_file(socket: BorrowedFd<'_>, range: &FileRange, bytes_max: usize) -> io:
     let file = range
         .source
         .descriptor()
-        .ok_or_else(|| io::Error::other("the file to send from has no descriptor"))?;
+        .ok_or_else(|| io::Error::other("the file being sent is no longer open"))?;
     let mut position = range.position;
     let count = range.length.min(SENDFILE_MAX).min(bytes_max);
     let sent = rustix::fs::sendfile(socket, file, Some(&mut position), count)?;
     // A log withdraws the descriptor when it is truncated: the frame must not be completed with other bytes.
     match range.source.descriptor() {
         Some(_) => Ok(sent),
-        None => Err(io::Error::other("the file was truncated while it was sent")),
+        None => Err(io::Error::other("the file was truncated while being sent")),
     }
 }
 

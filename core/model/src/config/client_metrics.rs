@@ -7,11 +7,11 @@ use super::{ConfigError, Value};
 resource_keys! {
     ClientMetrics;
     "interval.ms" Int "300000", between(100, 3_600_000), ALONE,
-        "How often the selected clients push; of several subscriptions the shortest counts.";
+        "The interval at which matching clients push metrics. If several subscriptions match a client, the shortest interval applies.";
     "match" List "", ANY, ALONE,
-        "Which clients are selected, as NAME=REGEX; all must match the whole value. Names: client_instance_id, client_id, client_software_name, client_software_version, client_source_address, client_source_port. Every client when empty.";
+        "The clients that the subscription applies to, as a list of NAME=REGEX. Every pattern must match the whole value. Valid names: client_instance_id, client_id, client_software_name, client_software_version, client_source_address, client_source_port. An empty list matches every client.";
     "metrics" List "", ANY, ALONE,
-        "Prefixes of the names of the metrics to push; * for all, none when empty. They go to otlp.metrics.endpoint.";
+        "The name prefixes of the metrics that clients push: `*` for all, empty for none. The metrics are forwarded to otlp.metrics.endpoint.";
 }
 
 /// What a client is chosen by, each as `NAME=PATTERN`.
@@ -63,7 +63,7 @@ pub fn validate_client_metrics<'a>(
             Ok(Value::List(items)) if name == "match" => {
                 if let Some(wrong) = items.iter().find(|item| !is_selector(item)) {
                     let expected = format!(
-                        "each must be NAME=PATTERN, with a name of {}",
+                        "each entry must be NAME=PATTERN, where NAME is one of {}",
                         SELECTORS.join(", ")
                     );
                     return Err(invalid(name, wrong, &expected).into());

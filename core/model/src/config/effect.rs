@@ -29,28 +29,28 @@ use Effect::{NoSuchPart, NotServedYet, Refused};
 const REASONS: &[(&str, Effect)] = &[
     (
         "remote.storage.enable",
-        Refused("`true`, when a topic is made or altered, because tiered storage is not served yet"),
+        Refused("`true` when creating or altering a topic, because tiered storage is not supported"),
     ),
     (
         "ssl.",
-        NoSuchPart("TLS is not Java's here; ssl.enabled.protocols chooses its versions"),
+        NoSuchPart("Java's TLS stack is not used; ssl.enabled.protocols selects the TLS versions"),
     ),
     (
         "sasl.kerberos.",
-        NoSuchPart("no kinit is run; tickets are renewed when a connection needs them"),
+        NoSuchPart("kinit is not run; tickets are renewed when a connection needs them"),
     ),
     (
         "oauthbearer.assertion.",
-        NotServedYet("asking for a token with a signed assertion"),
+        NotServedYet("token requests with a signed assertion"),
     ),
     (
         "oauthbearer.scope.claim",
-        NoSuchPart("only ACLs give rights, and they do not look at scopes"),
+        NoSuchPart("authorization uses only ACLs, not token scopes"),
     ),
-    ("purgatory", NoSuchPart("waiting requests need no purging")),
+    ("purgatory", NoSuchPart("delayed requests need no purging")),
     (
         ".class security.providers reporters",
-        NoSuchPart("no Java classes are loaded"),
+        NoSuchPart("Java classes are not loaded"),
     ),
     (
         "metrics. controller.performance.",
@@ -59,43 +59,43 @@ const REASONS: &[(&str, Effect)] = &[
     (
         "sasl.login.",
         NoSuchPart(
-            "no thread of Java's logs in; tokens are fetched and renewed when a connection needs them",
+            "there is no login thread; tokens are fetched and refreshed when a connection needs them",
         ),
     ),
     (
         "alter.log.dirs.replication.quota.",
-        NoSuchPart("copies between log directories are paced step by step, not over samples"),
+        NoSuchPart("moves between log directories are throttled continuously, not over samples"),
     ),
     (
         "early.start.listeners",
         NoSuchPart(
-            "the listeners of controllers always start before the ACLs are known, those of brokers never",
+            "controller listeners always start before ACLs are loaded, and broker listeners after",
         ),
     ),
     ("remote. local.retention. tiered", NotServedYet("tiered storage")),
     (
         "assignor.offload",
-        NoSuchPart("small groups are assigned on the spot, large ones on a thread of their own"),
+        NoSuchPart("small groups are assigned inline, large ones on a separate thread"),
     ),
     ("two.phase", NotServedYet("two-phase commit")),
     (
         "compression.codec",
-        NotServedYet("compression of what coordinators write"),
+        NotServedYet("compression of coordinator records"),
     ),
-    ("lz4.level", NoSuchPart("lz4 has one level here, the fastest")),
+    ("lz4.level", NoSuchPart("lz4 always uses the fastest level")),
     (
         "replica.socket.receive.",
-        NoSuchPart("the system sizes the buffers of connections to leaders"),
+        NoSuchPart("the operating system sizes the buffers of replica fetcher connections"),
     ),
-    (".threads", NoSuchPart("there is no such pool of threads")),
+    (".threads", NoSuchPart("this thread pool does not exist")),
     (
         ".linger.",
-        NoSuchPart("writes do not linger; what comes during one sync goes with the next"),
+        NoSuchPart("writes do not linger; records that arrive during a flush go into the next one"),
     ),
-    (".buffer. .bytes", NoSuchPart("this size is not adjustable")),
+    (".buffer. .bytes", NoSuchPart("this size is not configurable")),
     (
         ".ms .millis",
-        NoSuchPart("this timer does not exist, or is not adjustable"),
+        NoSuchPart("this timer does not exist or is not configurable"),
     ),
 ];
 
@@ -106,7 +106,7 @@ impl ConfigKey {
             return Effect::Honoured;
         }
         if NOT_ENFORCED.contains(&self.name) {
-            return Refused("any value, at the start, because nothing would carry out that check");
+            return Refused("any value at startup, because the plugin would not be enforced");
         }
         let mut rows = REASONS.iter();
         let row = rows.find(|(parts, _)| parts.split(' ').any(|part| self.name.contains(part)));
@@ -114,15 +114,15 @@ impl ConfigKey {
     }
 }
 
-const UNEXPLAINED: Effect = NotServedYet("this setting");
+const UNEXPLAINED: Effect = NotServedYet("this key");
 
 impl std::fmt::Display for Effect {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Effect::Honoured => write!(f, "Honoured"),
-            NoSuchPart(why) => write!(f, "Accepted without effect ({why})"),
-            NotServedYet(feature) => write!(f, "Accepted without effect (not served yet: {feature})"),
-            Refused(what) => write!(f, "Refused ({what})"),
+            Effect::Honoured => write!(f, "Supported"),
+            NoSuchPart(why) => write!(f, "Accepted but ignored ({why})"),
+            NotServedYet(feature) => write!(f, "Accepted but ignored (not supported yet: {feature})"),
+            Refused(what) => write!(f, "Rejected ({what})"),
         }
     }
 }

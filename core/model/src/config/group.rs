@@ -9,53 +9,53 @@ use super::{ConfigError, Value};
 resource_keys! {
     Group;
     "consumer.assignment.interval.ms" Int "1000", at_least(0), same("group.consumer.assignment.interval.ms"),
-        "The least time between two assignments of a consumer group: who joins or leaves meanwhile is taken together.";
+        "The minimum time between two assignments of a consumer group. Membership changes within the interval are combined into one assignment.";
     "consumer.heartbeat.interval.ms" Int "5000", at_least(1), same("group.consumer.heartbeat.interval.ms"),
-        "How often members of a consumer group send a heartbeat. Those that wait for partitions are told to come sooner.";
+        "The heartbeat interval for members of a consumer group. Members that are waiting for partitions get a shorter interval.";
     "consumer.session.timeout.ms" Int "45000", at_least(1), same("group.consumer.session.timeout.ms"),
-        "How long a member of a consumer group may be silent.";
+        "The time without a heartbeat after which a member is removed from a consumer group.";
     "errors.deadletterqueue.copy.record.enable" Boolean "false", ANY, ALONE,
-        "Whether dead letters carry the key and the value of their records, and not only where those lie.";
+        "Whether dead-letter records include the key and value of the original record in addition to its location.";
     "errors.deadletterqueue.topic.name" String "", ANY, ALONE,
-        "The topic for records that a share group rejects or gives up.";
+        "The dead-letter topic for records that a share group rejects or that reach the delivery count limit.";
     "share.assignment.interval.ms" Int "1000", at_least(0), same("group.share.assignment.interval.ms"),
-        "The least time between two assignments of a share group: who joins or leaves meanwhile is taken together.";
+        "The minimum time between two assignments of a share group. Membership changes within the interval are combined into one assignment.";
     "share.auto.offset.reset" String "latest", OFFSET_RESET, ALONE,
-        "Where a share group begins in a partition that it has not read yet: `latest`, `earliest`, or `by_duration:PnDTnHnMnS`.";
+        "The initial offset of a share group in a partition that it has not consumed yet: `latest`, `earliest` or `by_duration:PnDTnHnMnS`.";
     "share.delivery.count.limit" Int "5", at_least(2), same("group.share.delivery.count.limit"),
-        "How often a record is handed to members of a share group before it is given up.";
+        "The maximum number of delivery attempts for a record in a share group before it is archived.";
     "share.heartbeat.interval.ms" Int "5000", at_least(1), same("group.share.heartbeat.interval.ms"),
-        "How often members of a share group send a heartbeat. Those that wait for partitions are told to come sooner.";
+        "The heartbeat interval for members of a share group. Members that are waiting for partitions get a shorter interval.";
     "share.isolation.level" String "read_uncommitted", ONE_OF(&["read_committed", "read_uncommitted"]), ALONE,
-        "With `read_committed` a share group gets no records of transactions that are open or aborted.";
+        "The isolation level of a share group. With `read_committed`, records of open or aborted transactions are not delivered.";
     "share.partition.max.record.locks" Int "2000", at_least(100), same("group.share.partition.max.record.locks"),
-        "How many records of one partition a share group may have in flight.";
+        "The maximum number of in-flight records per share partition.";
     "share.record.lock.duration.ms" Int "30000", at_least(1_000), same("group.share.record.lock.duration.ms"),
-        "How long a member of a share group has a record to itself before another may get it.";
+        "The duration of a share group member's acquisition lock on a record. After it expires, the record can be delivered to another member.";
     "share.renew.acknowledge.enable" Boolean "true", ANY, ALONE,
-        "Whether members of a share group may renew their locks on records.";
+        "Whether members of a share group may renew their acquisition locks.";
     "share.session.timeout.ms" Int "45000", at_least(1), same("group.share.session.timeout.ms"),
-        "How long a member of a share group may be silent.";
+        "The time without a heartbeat after which a member is removed from a share group.";
     "streams.acceptable.recovery.lag" Long "10000", at_least(0), same("group.streams.acceptable.recovery.lag"),
-        "A task is warmed up before it moves to a member that lacks more records of its state than this.";
+        "The maximum lag, in records, at which a member's copy of a task's state counts as caught up. With a larger lag, the task is warmed up before it moves to that member.";
     "streams.assignment.interval.ms" Int "1000", at_least(0), same("group.streams.assignment.interval.ms"),
-        "The least time between two assignments of a streams group: who joins or leaves meanwhile is taken together.";
+        "The minimum time between two assignments of a streams group. Membership changes within the interval are combined into one assignment.";
     "streams.assignor.name" String "sticky", ANY, same("group.streams.assignors"),
-        "There is `sticky` alone.";
+        "The task assignor of a streams group. Only `sticky` is supported.";
     "streams.heartbeat.interval.ms" Int "5000", at_least(1), same("group.streams.heartbeat.interval.ms"),
-        "How often members of a streams group send a heartbeat. Those that wait for tasks are told to come sooner.";
+        "The heartbeat interval for members of a streams group. Members that are waiting for tasks get a shorter interval.";
     "streams.initial.rebalance.delay.ms" Int "3000", at_least(0), same("group.streams.initial.rebalance.delay.ms"),
-        "How long a streams group that was empty waits for more members before it assigns.";
+        "The time that an empty streams group waits for more members to join before its first assignment.";
     "streams.num.standby.replicas" Int "0", at_least(0), same("group.streams.num.standby.replicas"),
-        "How many other processes of a streams group keep a copy of each task with state.";
+        "The number of standby replicas of each stateful task in a streams group, each in a different process.";
     "streams.num.warmup.replicas" Int "2", at_least(0), same("group.streams.num.warmup.replicas"),
-        "How many tasks of a streams group are warmed up at a time. With 0 they move at once, as in Apache Kafka 4.4.0.";
+        "The maximum number of warm-up tasks in a streams group at a time. With 0, tasks move without warm-up, as in Apache Kafka 4.4.0.";
     "streams.rack.aware.assignment.tags" List "", ANY, same("group.streams.rack.aware.assignment.tags"),
-        "Members of a streams group that lack one of these `client.tag` keys are told so. As in Apache Kafka 4.4.0, tags do not steer the assignor.";
+        "The `client.tag` keys expected from members of a streams group. A member that lacks one is notified. As in Apache Kafka 4.4.0, the assignor does not use the tags.";
     "streams.session.timeout.ms" Int "45000", at_least(1), same("group.streams.session.timeout.ms"),
-        "How long a member of a streams group may be silent.";
+        "The time without a heartbeat after which a member is removed from a streams group.";
     "streams.task.offset.interval.ms" Int "60000", at_least(1), same("group.streams.task.offset.interval.ms"),
-        "How often members of a streams group say how far the state of their tasks is.";
+        "The interval at which members of a streams group report the changelog offsets of their tasks.";
 }
 
 /// Keys that DescribeConfigs shows only of a group that has them.
@@ -104,7 +104,7 @@ pub fn validate_group_configs<'a>(
                 if !known.split(',').any(|known| known.trim() == text) {
                     // Apache Kafka's tests know the first words.
                     let why =
-                        format!("'{text}' is not a registered task assignor; brokers here have {known}");
+                        format!("'{text}' is not a registered task assignor; supported: {known}");
                     return Err(refused(why));
                 }
             }
@@ -112,7 +112,7 @@ pub fn validate_group_configs<'a>(
                 && text.contains(',')
                 && text.split(',').any(|tag| tag.trim().is_empty()) =>
             {
-                return Err(refused("no tag may be empty".to_owned()));
+                return Err(refused("tags must not be empty".to_owned()));
             }
             Value::Text(text) if name == "errors.deadletterqueue.topic.name" && text.starts_with("__") => {
                 return Err(refused("it must not be an internal topic".to_owned()));
@@ -229,15 +229,15 @@ mod tests {
     fn what_a_group_cannot_have_is_named() {
         for (key, value, words) in [
             ("no.such", "1", "Unknown group config name: no.such"),
-            ("streams.assignor.name", "other", "brokers here have sticky"),
+            ("streams.assignor.name", "other", "supported: sticky"),
             (
                 "streams.rack.aware.assignment.tags",
                 "a,,b",
-                "no tag may be empty",
+                "tags must not be empty",
             ),
             ("errors.deadletterqueue.topic.name", "__x", "internal topic"),
             ("share.auto.offset.reset", "never", "latest, earliest"),
-            ("consumer.session.timeout.ms", "x", "whole number"),
+            ("consumer.session.timeout.ms", "x", "an integer"),
         ] {
             assert!(
                 check(&[(key, value)]).contains(words),

@@ -148,7 +148,7 @@ impl ConfigKey {
         if self.is_honoured() {
             self.doc
         } else {
-            "Known and checked, but without effect in this version."
+            "Validated and stored, but has no effect in this version."
         }
     }
 }

@@ -16,7 +16,7 @@ fn broker(name: &str) -> &'static ConfigKey {
 
 #[test]
 fn the_table_has_the_keys_of_kafka_and_our_own() {
-    let own = |key: &&ConfigKey| key.doc.contains("Gracchus's own") || key.name.starts_with("confluent.");
+    let own = |key: &&ConfigKey| key.doc.contains("Gracchus-specific") || key.name.starts_with("confluent.");
     assert_eq!(broker_keys().filter(|key| !own(key)).count(), 350);
     assert_eq!(
         topic_keys().iter().filter(|key| !own(key)).count(),
@@ -138,7 +138,7 @@ fn an_error_names_the_key_the_value_and_what_is_allowed() {
     let error = broker("log.segment.bytes").parse("10").expect_err("too small");
     assert_eq!(
         error.to_string(),
-        "log.segment.bytes=\"10\" is not allowed: it must be a whole number from 1048576 to 2147483647"
+        "log.segment.bytes=\"10\" is not allowed: it must be an integer from 1048576 to 2147483647"
     );
     let error = broker("log.durability").parse("maybe").expect_err("unknown");
     assert_eq!(

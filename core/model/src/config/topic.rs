@@ -25,82 +25,83 @@ const FLUSH: Synonyms = Synonyms::Units(&[
 resource_keys! {
     Topic;
     "cleanup.policy" List "delete", LIST_OF(&["compact", "delete"]), same("log.cleanup.policy"),
-        "What happens to old records: delete removes segments past their retention. compact keeps the newest record of each key, and refuses records without one. Empty keeps everything.";
+        "The retention policy for old records. `delete` removes segments that exceed the retention time or size. `compact` retains the latest record for each key and rejects records without a key. An empty list retains all records.";
     "compressed.batch.check" String "records", ONE_OF(&["records", "header"]), same("log.compressed.batch.check"),
-        "How much of a compressed batch is checked before it is stored as it came: records decompresses it and looks at every record, as is always done with uncompressed ones; header trusts the producer for what the checksum covers, and costs no decompression. What needs the records, a compacted topic or another codec, reads them all the same. Gracchus's own.";
+        "How the broker validates a compressed batch that it stores unchanged. `records` decompresses the batch and validates every record, as for uncompressed batches. `header` skips decompression and trusts the producer for the data covered by the checksum. Records are always read when the topic is compacted or the batch is recompressed. Gracchus-specific.";
     "compression.gzip.level" Int "-1", between_or(1, 9, -1), same("compression.gzip.level"),
-        "The level when the broker compresses with gzip.";
+        "The compression level used when the broker compresses with gzip.";
     "compression.lz4.level" Int "9", between(1, 17), same("compression.lz4.level"), LATER;
     "compression.type" String "producer", ONE_OF(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), same("compression.type"),
-        "The codec batches are stored with: producer keeps what was sent. Where the broker compresses with lz4 it uses the fast compressor, as Apache Kafka does at the default of compression.lz4.level; other levels are accepted and change nothing.";
+        "The compression codec for stored batches. `producer` retains the codec chosen by the producer. For lz4 the broker always uses the fast compressor, as Apache Kafka does at the default compression.lz4.level; other levels are accepted but have no effect.";
     "compression.zstd.level" Int "3", between(-131_072, 22), same("compression.zstd.level"),
-        "The level when the broker compresses with zstd.";
+        "The compression level used when the broker compresses with zstd.";
     "confluent.key.schema.validation" Boolean "false", ANY, ALONE,
-        "Whether a record is refused unless its key is null or names a schema of the subject TOPIC-key in the schema registry. Not Apache Kafka's; the name is that of Confluent's broker.";
+        "Whether to reject a record unless its key is null or references a schema registered under the subject TOPIC-key. Not in Apache Kafka; named as in Confluent Server.";
     "confluent.value.schema.validation" Boolean "false", ANY, ALONE,
-        "The same for values, and the subject TOPIC-value.";
+        "Whether to reject a record unless its value is null or references a schema registered under the subject TOPIC-value. Not in Apache Kafka; named as in Confluent Server.";
     "delete.retention.ms" Long "86400000", at_least(0), same("log.cleaner.delete.retention.ms"),
-        "In a compacted topic, how long a record without a value stays once what it deletes is gone: a consumer that reads from the start within this time hears of the deletion.";
+        "How long tombstones are retained in a compacted topic after the records that they delete have been removed. A consumer that reads the log from the start within this time sees the deletions.";
     "durability" String "fsync", ONE_OF(&["fsync", "pagecache"]), same("log.durability"),
-        "What acks=all waits for: fsync means on stable storage, pagecache means handed to the operating system, as in Apache Kafka. Gracchus's own.";
+        "When a write with acks=all is acknowledged. `fsync` waits until the records are on stable storage. `pagecache` waits until they are in the operating system's page cache, as in Apache Kafka. Gracchus-specific.";
     "errors.deadletterqueue.group.enable" Boolean "false", ANY, ALONE,
-        "Whether share groups may write their dead letters to this topic.";
+        "Whether share groups may use this topic as a dead-letter queue.";
     "file.delete.delay.ms" Long "60000", at_least(0), same("log.segment.delete.delay.ms"),
-        "How long the files of a deleted segment stay before they are removed.";
+        "The time to wait before the files of a deleted segment are removed from the file system.";
     "flush.messages" Long "9223372036854775807", at_least(1), same("log.flush.interval.messages"),
-        "In pagecache durability, the partition is synced once this many records are unsynced.";
+        "With `pagecache` durability, the number of unflushed records at which a partition is flushed to disk.";
     "flush.ms" Long "9223372036854775807", at_least(0), FLUSH,
-        "In pagecache durability, the partition is synced once its oldest unsynced record has this age.";
+        "With `pagecache` durability, the maximum time that a record stays unflushed before its partition is flushed to disk.";
     "follower.replication.throttled.replicas" List "", THROTTLED, ALONE,
-        "The replicas that catch up at their broker's follower.replication.throttled.rate: `partition:broker,..`, or `*`.";
+        "The replicas whose replication is throttled on the follower side by follower.replication.throttled.rate: a list of `partition:broker`, or `*` for all.";
     "index.interval.bytes" Int "4096", at_least(0), same("log.index.interval.bytes"),
-        "One index entry is written for about this many bytes of records.";
+        "The approximate number of bytes of records between two index entries.";
     "internal.segment.bytes" Int NONE, ANY, ALONE,
-        "A size of segments below the least that segment.bytes takes, for tests.";
+        "For tests: a segment size that may be below the minimum of segment.bytes.";
     "leader.replication.throttled.replicas" List "", THROTTLED, ALONE,
-        "The replicas that others catch up with at their broker's leader.replication.throttled.rate: `partition:broker,..`, or `*`.";
+        "The replicas whose replication is throttled on the leader side by leader.replication.throttled.rate: a list of `partition:broker`, or `*` for all.";
     "local.retention.bytes" Long "-2", at_least(-2), same("log.local.retention.bytes"), LATER;
     "local.retention.ms" Long "-2", at_least(-2), same("log.local.retention.ms"), LATER;
     "max.compaction.lag.ms" Long "9223372036854775807", at_least(1), same("log.cleaner.max.compaction.lag.ms"),
-        "The longest that a record waits to be compacted: after that its log is compacted whatever its dirty ratio.";
+        "The maximum time that a record remains uncompacted. After this time its log is compacted regardless of the dirty ratio.";
     "max.decompressed.message.bytes" Int "104857600", between(1, 2_147_483_639), same("max.decompressed.message.bytes"),
-        "The most bytes that a record in a compressed batch may have, or say it has. What one batch unpacks to has a bound of its own.";
+        "The maximum size, actual or declared, of one record in a compressed batch. The decompressed size of the whole batch is limited separately.";
     "max.message.bytes" Int "1048588", at_least(0), same("message.max.bytes"),
-        "The largest batch of records a producer may send, after compression.";
+        "The maximum size of a record batch that a producer may send, after compression.";
     "message.timestamp.after.max.ms" Long "3600000", at_least(0), same("log.message.timestamp.after.max.ms"),
-        "How far a record's time may lie after the broker's.";
+        "The maximum time by which a record's timestamp may be later than the broker's clock.";
     "message.timestamp.before.max.ms" Long "9223372036854775807", at_least(0), same("log.message.timestamp.before.max.ms"),
-        "How far a record's time may lie before the broker's.";
+        "The maximum time by which a record's timestamp may be earlier than the broker's clock.";
     "message.timestamp.type" String "CreateTime", ONE_OF(&["CreateTime", "LogAppendTime"]), same("log.message.timestamp.type"),
-        "Whether records keep the producer's time (CreateTime) or get the broker's (LogAppendTime).";
+        "Whether a record's timestamp is set by the producer (CreateTime) or by the broker (LogAppendTime).";
     "min.cleanable.dirty.ratio" Double "0.5", fraction(0.0, 1.0), same("log.cleaner.min.cleanable.ratio"),
-        "A compacted topic is compacted once this part of its bytes is new.";
+        "The minimum ratio of uncompacted bytes to total bytes at which a log becomes eligible for compaction.";
     "min.compaction.lag.ms" Long "0", at_least(0), same("log.cleaner.min.compaction.lag.ms"),
-        "Records of a compacted topic that are younger than this are not compacted.";
+        "The minimum time that a record remains uncompacted in a compacted topic.";
     "min.insync.replicas" Int "1", at_least(1), same("min.insync.replicas"),
-        "The in-sync replicas that acks=all needs.";
+        "The minimum number of in-sync replicas required for a write with acks=all to succeed.";
     "mirror.source" String "", ANY, ALONE,
-        "Set by `gracchus mirror`: the cluster and topic of which this topic is a copy with the same offsets. While it is set, producers are refused. Gracchus's own.";
+        "The source cluster and topic of this mirror topic, whose offsets it preserves. Set by `gracchus mirror`. While it is set, writes from producers are rejected. Gracchus-specific.";
     "preallocate" Boolean "false", ANY, same("log.preallocate"),
-        "Whether room for a whole segment is reserved on the disk when it is first appended to, as long as a tenth of the disk stays free. The file keeps the length of its records; what is not used is given back when it is closed.";
+        "Whether to preallocate disk space for a whole segment on the first append, provided that 10% of the disk remains free. The file size still reflects only the records written, and unused space is released when the segment is closed.";
     "remote.copy.lag.bytes" Long "-1", at_least(-1), same("log.remote.copy.lag.bytes"), LATER;
     "remote.copy.lag.ms" Long "0", at_least(-1), same("log.remote.copy.lag.ms"), LATER;
     "remote.log.copy.disable" Boolean "false", ANY, ALONE, LATER;
     "remote.log.delete.on.disable" Boolean "false", ANY, ALONE, LATER;
     "remote.storage.enable" Boolean "false", ANY, ALONE, LATER;
     "retention.bytes" Long "-1", ANY, same("log.retention.bytes"),
-        "How many bytes of a partition are kept; -1 sets no limit.";
+        "The maximum size of a partition's log before old segments are deleted. -1 means no limit.";
     "retention.ms" Long "604800000", at_least(-1), RETENTION,
-        "How long records are kept; -1 keeps them for ever.";
+        "How long records are retained before old segments are deleted. -1 means no limit.";
     "segment.bytes" Int "1073741824", at_least(1_048_576), same("log.segment.bytes"),
-        "The largest size of a segment.";
+        "The maximum size of a log segment.";
     "segment.index.bytes" Int "10485760", at_least(4), same("log.index.size.max.bytes"),
-        "The largest size of an index file; a full index closes its segment.";
+        "The maximum size of a segment's index file. A new segment is rolled when the index is full.";
     "segment.jitter.ms" Long "0", at_least(0), ROLL_JITTER,
-        "At most this much is taken off segment.ms, at random.";
-    "segment.ms" Long "604800000", at_least(1), ROLL, "The age at which a segment is closed.";
+        "The maximum random jitter subtracted from segment.ms.";
+    "segment.ms" Long "604800000", at_least(1), ROLL,
+        "The maximum age of the active segment before a new one is rolled.";
     "unclean.leader.election.enable" Boolean "false", ANY, same("unclean.leader.election.enable"),
-        "Whether a replica that is not in sync may lead when no other is left.";
+        "Whether a replica outside the ISR may be elected leader as a last resort, which can lose data.";
 }
 
 /// Every key of a topic, by name.
@@ -126,9 +127,9 @@ pub fn validate_topic_configs<'a>(
             what: "topic",
             name: name.to_owned(),
         })?;
-        let text = text.ok_or_else(|| invalid(name, "null", "a topic's config needs a value"))?;
+        let text = text.ok_or_else(|| invalid(name, "null", "a value is required"))?;
         if (name, key.parse(text)?) == ("remote.storage.enable", Value::Boolean(true)) {
-            return Err(invalid(name, text, "this broker has no tiered storage"));
+            return Err(invalid(name, text, "tiered storage is not supported"));
         }
         all.push((name, text));
     }

@@ -183,31 +183,31 @@ impl ConfigKey {
             (Kind::Double, Valid::Fraction(least, most)) => format!("a number from {least} to {most}"),
             (Kind::Double, _) => "a number".to_owned(),
             (_, Valid::OneOf(texts) | Valid::OneOfAnyCase(texts)) => format!("one of {}", texts.join(", ")),
-            (_, Valid::ListOf(texts)) => format!("a list of {}", texts.join(", ")),
+            (_, Valid::ListOf(texts)) => format!("a list with items from: {}", texts.join(", ")),
             (_, Valid::ThrottledReplicas) => "* or a list of partition:broker".to_owned(),
             (_, Valid::OffsetReset) => {
-                "latest, earliest, or by_duration: and an ISO 8601 duration".to_owned()
+                "latest, earliest, or by_duration: followed by an ISO 8601 duration".to_owned()
             }
-            (_, Valid::NotEmpty) => "a text that is not empty".to_owned(),
-            (Kind::List, _) => "a list separated by commas".to_owned(),
-            (Kind::Class, _) => "the name of a class".to_owned(),
-            _ => "a text".to_owned(),
+            (_, Valid::NotEmpty) => "a non-empty string".to_owned(),
+            (Kind::List, _) => "a comma-separated list".to_owned(),
+            (Kind::Class, _) => "a class name".to_owned(),
+            _ => "a string".to_owned(),
         }
     }
 }
 
 fn whole_number(valid: &Valid, least: i64, most: i64) -> String {
     match *valid {
-        Valid::Between(low, i64::MAX) => format!("a whole number from {low} to {most}"),
-        Valid::Between(low, high) => format!("a whole number from {low} to {high}"),
+        Valid::Between(low, i64::MAX) => format!("an integer from {low} to {most}"),
+        Valid::Between(low, high) => format!("an integer from {low} to {high}"),
         Valid::BetweenOr {
             least,
             most: high,
             or,
         } => {
-            format!("a whole number from {least} to {}, or {or}", high.min(most))
+            format!("an integer from {least} to {}, or {or}", high.min(most))
         }
-        _ => format!("a whole number from {least} to {most}"),
+        _ => format!("an integer from {least} to {most}"),
     }
 }
 

@@ -38,7 +38,7 @@ pub fn module_of(mechanism: &str) -> Option<&'static str> {
 
 /// Where a text is not JAAS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{expected} is expected in line {line}, column {column}")]
+#[error("expected {expected} at line {line}, column {column}")]
 pub struct JaasError {
     expected: &'static str,
     line: usize,
@@ -57,11 +57,11 @@ impl Entry {
     /// Reads a text that is one entry and no more.
     pub fn parse(text: &str) -> Result<Entry, JaasError> {
         let mut tokens = Tokens::new(text);
-        let module = tokens.text("the name of a login module")?;
+        let module = tokens.text("a login module name")?;
         let entry = Entry::read(module, &mut tokens)?;
         match tokens.next()? {
             Token::End => Ok(entry),
-            _ => Err(tokens.wrong("the end, after one login module,")),
+            _ => Err(tokens.wrong("the end of the text after one login module")),
         }
     }
 
@@ -76,10 +76,10 @@ impl Entry {
             let name = match tokens.next()? {
                 Token::Sign(';') => return Ok(Entry { module, options }),
                 Token::Text(name) => name,
-                _ => return Err(tokens.wrong("an option, or `;` after the last one,")),
+                _ => return Err(tokens.wrong("an option or `;`")),
             };
             tokens.sign('=', "`=`")?;
-            options.insert(name, Secret::new(tokens.text("a value in quotes")?));
+            options.insert(name, Secret::new(tokens.text("a quoted value")?));
         }
     }
 
@@ -134,7 +134,7 @@ impl Sections {
             let name = match tokens.next()? {
                 Token::End => return Ok(Sections(sections)),
                 Token::Text(name) if !sections.contains_key(&name) => name,
-                _ => return Err(tokens.wrong("the name of another section")),
+                _ => return Err(tokens.wrong("a unique section name")),
             };
             tokens.sign('{', "`{`")?;
             let mut entries = Vec::new();
@@ -142,7 +142,7 @@ impl Sections {
                 match tokens.next()? {
                     Token::Sign('}') => break,
                     Token::Text(module) => entries.push(Entry::read(module, &mut tokens)?),
-                    _ => return Err(tokens.wrong("a login module, or `}` after the last one,")),
+                    _ => return Err(tokens.wrong("a login module or `}`")),
                 }
             }
             tokens.sign(';', "`;`")?;

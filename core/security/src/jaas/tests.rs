@@ -24,24 +24,24 @@ fn an_entry_has_its_module_and_options_however_they_are_quoted() {
 #[test]
 fn a_mistake_is_told_by_its_place_and_with_no_word_of_the_text() {
     for (text, told) in [
-        ("", "the name of a login module is expected in line 1, column 1"),
-        ("m hunter2;", "`required` is expected in line 1, column 3"),
-        ("m required hunter2;", "`=` is expected in line 1, column 19"),
+        ("", "expected a login module name at line 1, column 1"),
+        ("m hunter2;", "expected `required` at line 1, column 3"),
+        ("m required hunter2;", "expected `=` at line 1, column 19"),
         (
             "m required\n a=;",
-            "a value in quotes is expected in line 2, column 4",
+            "expected a quoted value at line 2, column 4",
         ),
         (
             "m required a=\"hunter2;",
-            "a closing quote for the text is expected in line 1, column 14",
+            "expected a closing quote at line 1, column 14",
         ),
         (
             "m required a=hunter2",
-            "an option, or `;` after the last one, is expected in line 1, column 21",
+            "expected an option or `;` at line 1, column 21",
         ),
         (
             "m required; n required;",
-            "the end, after one login module, is expected in line 1, column 13",
+            "expected the end of the text after one login module at line 1, column 13",
         ),
     ] {
         assert_eq!(Entry::parse(text).unwrap_err().to_string(), told);

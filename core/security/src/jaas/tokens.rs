@@ -92,7 +92,7 @@ impl<'a> Tokens<'a> {
                 Some('\\') => text.extend(self.escaped()),
                 Some(letter) if letter == quote => return Ok(text),
                 Some(letter) => text.push(letter),
-                None => return Err(self.wrong("a closing quote for the text")),
+                None => return Err(self.wrong("a closing quote")),
             }
         }
     }

@@ -64,16 +64,17 @@ impl ScramClient {
     }
 
     fn prove(&mut self, answer: &[u8]) -> Result<String, Refusal> {
-        let first = ServerFirst::read(answer).ok_or_else(|| Refusal::openly("its answer is not SCRAM's"))?;
+        let first = ServerFirst::read(answer).ok_or_else(|| Refusal::openly("the server sent a malformed SCRAM message"))?;
         if first.nonce.strip_prefix(&self.nonce.0).is_none_or(str::is_empty) {
-            return Err(Refusal::openly("its answer is to another login than this one"));
+            return Err(Refusal::openly("the server's nonce does not match the client's"));
         }
         // Fewer would make the password cheap to guess from the proof.
         let allowed = ITERATIONS_MIN..=CLIENT_ITERATIONS_MAX;
         let Some(iterations) = NonZeroU32::new(first.iterations).filter(|it| allowed.contains(&it.get()))
         else {
             return Err(Refusal::openly(format!(
-                "it asks for {} iterations, where {ITERATIONS_MIN} to {CLIENT_ITERATIONS_MAX} are done",
+                "the server requires {} iterations; the supported range is {ITERATIONS_MIN} to \
+                 {CLIENT_ITERATIONS_MAX}",
                 first.iterations
             )));
         };
@@ -101,7 +102,7 @@ impl ClientExchange for ScramClient {
                 Ok(None)
             }
             State::Proved(_) | State::Over => {
-                Err(Refusal::openly("it has not proved that it knows the credential"))
+                Err(Refusal::openly("the server did not send a valid SCRAM signature"))
             }
         }
     }

@@ -147,15 +147,16 @@ impl<A: Accounts> ScramServer<A> {
                 self.mechanism.name()
             ),
             reason: reason.into(),
+            user: None,
         }
     }
 
     fn challenge(&mut self, message: &[u8], own: &Nonce) -> Result<ServerStep, Refusal> {
         if message.len() > FIRST_BYTES_MAX {
-            return Err(self.refusal("a first message that is longer than any name needs"));
+            return Err(self.refusal("the SCRAM client-first message is too long"));
         }
         let first =
-            ClientFirst::read(message).ok_or_else(|| self.refusal("a first message that is not SCRAM's"))?;
+            ClientFirst::read(message).ok_or_else(|| self.refusal("malformed SCRAM client-first message"))?;
         if first.acts_as.is_some_and(|other| other != first.name) {
             return Err(Refusal::of_impersonation());
         }
@@ -190,22 +191,22 @@ impl<A: Accounts> ScramServer<A> {
 
     fn verify(&self, message: &[u8], challenge: Challenge, now_ms: i64) -> Result<ServerStep, Refusal> {
         let last =
-            ClientFinal::read(message).ok_or_else(|| self.refusal("a final message that is not SCRAM's"))?;
+            ClientFinal::read(message).ok_or_else(|| self.refusal("malformed SCRAM client-final message"))?;
         // librdkafka before 2.6.1 puts its own nonce in front once more. All of ours is there, and is signed.
         let is_doubled = last.nonce.strip_prefix(&challenge.client_nonce) == Some(&challenge.nonce);
         if last.nonce != challenge.nonce && !is_doubled {
-            return Err(self.refusal("a final message with the nonce of another login"));
+            return Err(self.refusal("nonce mismatch in the SCRAM client-final message"));
         }
         // franz-go before 1.22.3 leaves out whom it acts as, which can only be the user himself.
         let is_shortened = last.header == b"n,," && challenge.header.starts_with("n,");
         if last.header != challenge.header.as_bytes() && !is_shortened {
-            return Err(self.refusal("a final message that repeats another header than the first had"));
+            return Err(self.refusal("the GS2 header in the SCRAM client-final message differs from the first"));
         }
         let (mechanism, name) = (self.mechanism, challenge.name);
         let token = match challenge.claim {
             Claim::Token => {
                 let token = self.accounts.token(mechanism, &name, &challenge.credential.salt);
-                Some(token.ok_or_else(|| self.refusal("a delegation token that is not known"))?)
+                Some(token.ok_or_else(|| self.refusal("unknown delegation token"))?)
             }
             Claim::User | Claim::Stranger => None,
         };
@@ -220,17 +221,19 @@ impl<A: Accounts> ScramServer<A> {
         let expires_ms = token.as_ref().map(|token| token.expires_ms);
         match challenge.claim {
             // An unknown name may be a password in the wrong field.
-            Claim::Stranger => return Err(self.refusal("a user who has no credential for this mechanism")),
+            Claim::Stranger => return Err(self.refusal("unknown user, or no credentials for this mechanism")),
             Claim::User if !fits => {
-                return Err(self.refusal(format!("a wrong password for the user {name:?}")));
+                let reason = format!("invalid password for user {name:?}");
+                return Err(self.refusal(reason).with_user(&name));
             }
             // A renewal may take its time between the two messages.
             Claim::User if self.accounts.user(mechanism, &name).as_ref() != Some(credential) => {
-                return Err(self.refusal(format!("a password that the user {name:?} has no more")));
+                let reason = format!("the credentials of user {name:?} changed during authentication");
+                return Err(self.refusal(reason).with_user(&name));
             }
-            Claim::Token if !fits => return Err(self.refusal(format!("a wrong HMAC for the token {name:?}"))),
+            Claim::Token if !fits => return Err(self.refusal(format!("invalid HMAC for delegation token {name:?}"))),
             _ if expires_ms.is_some_and(|end| end <= now_ms) => {
-                return Err(self.refusal(format!("the token {name:?}, which has expired")));
+                return Err(self.refusal(format!("delegation token {name:?} has expired")));
             }
             Claim::User | Claim::Token => {}
         }
@@ -251,7 +254,7 @@ impl<A: Accounts> ServerExchange for ScramServer<A> {
         match std::mem::replace(&mut self.state, State::Over) {
             State::New(nonce) => self.challenge(message, &nonce),
             State::Challenged(challenge) => self.verify(message, *challenge, now_ms),
-            State::Over => Err(self.refusal("a message after the end of the exchange")),
+            State::Over => Err(self.refusal("unexpected message after the end of the SCRAM exchange")),
         }
     }
 

@@ -30,6 +30,8 @@ use ration::Rations;
 const QUEUE_BYTES_MAX: usize = 16 << 20;
 /// The bytes from which lines are written without looking for more.
 const WRITE_BYTES: usize = 64 << 10;
+/// The maximum characters of a client-supplied name in the node's log.
+const LOGGED_NAME_MAX: usize = 1024;
 
 /// A request, as the log tells of it.
 #[derive(Debug)]
@@ -126,7 +128,20 @@ impl Audit {
         let line = || with_deed(origin.line("authorization"), deed).with("outcome", "refused");
         self.queue_rationed(&origin.connection, line);
         if let Some(left_out) = self.told.permit() {
-            tracing::info!(left_out, "no ACL allows it: {}", line().finish().trim_end());
+            let (connection, (operation, kind, name)) = (&origin.connection, deed);
+            let resource = name.map(|name| format!("{name:.LOGGED_NAME_MAX$}"));
+            tracing::warn!(
+                principal = ?connection.principal,
+                operation = %operation.name(),
+                resource_type = %kind.name(),
+                resource = resource.as_deref(),
+                host = %connection.peer.ip(),
+                listener = %connection.listener.name,
+                client_id = ?format!("{:.LOGGED_NAME_MAX$}", origin.client_id),
+                api = %origin.api.name(),
+                left_out,
+                "authorization failed"
+            );
         }
     }
 
@@ -233,7 +248,7 @@ fn write(mut file: AuditFile, lines: &Receiver<Option<String>>, counts: &Counts)
                 if let Some(left_out) = failures.permit() {
                     tracing::error!(
                         left_out,
-                        "lines are lost until audit.log.file can be written again: {error}"
+                        "cannot write to audit.log.file; dropping audit events until it is writable: {error}"
                     );
                 }
             }

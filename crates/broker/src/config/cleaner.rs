@@ -37,13 +37,13 @@ impl CleanerConfig {
         let map_bytes = all / threads.max(1);
         if threads > 0 && map_bytes < MAP_BYTES_MIN {
             let least = MAP_BYTES_MIN.saturating_mul(threads);
-            let what = format!("it must be at least {least}, 1 MiB for each of log.cleaner.threads");
+            let what = format!("it must be at least {least} (1 MiB for each of log.cleaner.threads)");
             reader.wrong(MAP, &all.to_string(), what);
         }
         const RATE: &str = "log.cleaner.io.max.bytes.per.second";
         let bytes_per_second = reader.fraction(RATE);
         if threads > 0 && (bytes_per_second.is_nan() || bytes_per_second <= 0.0) {
-            reader.wrong(RATE, &bytes_per_second.to_string(), "it must be above 0");
+            reader.wrong(RATE, &bytes_per_second.to_string(), "it must be greater than 0");
         }
         let backoff_ms = reader.integer("log.cleaner.backoff.ms").unwrap_or_default();
         CleanerConfig {

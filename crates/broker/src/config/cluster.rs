@@ -40,7 +40,7 @@ impl Roles {
             (true, true) => Roles::Both,
             (false, false) if zookeeper::coordinates(reader.properties) => Roles::Both,
             (false, false) => {
-                let expected = "it must be broker, controller, or broker,controller for both in one process";
+                let expected = "it must be broker, controller or broker,controller";
                 reader.missing("process.roles", expected);
                 Roles::Both
             }
@@ -146,9 +146,9 @@ fn voters(reader: &Reader<'_>, node_id: BrokerId, roles: Roles, asks_nobody: boo
     let mut voters: Vec<VoterAddress> = Vec::new();
     for text in &texts {
         match VoterAddress::parse(text) {
-            None => reader.wrong(VOTERS, text, "each must be id@host:port"),
+            None => reader.wrong(VOTERS, text, "each entry must be id@host:port"),
             Some(voter) if voters.iter().any(|other| other.id == voter.id) => {
-                reader.wrong(VOTERS, text, format!("node {} is named twice", voter.id));
+                reader.wrong(VOTERS, text, format!("node {} is listed twice", voter.id));
             }
             Some(voter) => voters.push(voter),
         }
@@ -163,17 +163,18 @@ fn voters(reader: &Reader<'_>, node_id: BrokerId, roles: Roles, asks_nobody: boo
         Roles::Broker if is_named => reader.wrong(
             VOTERS,
             &all,
-            format!("node {node_id} is a broker only: it must not be among them, or process.roles must have `controller`"),
+            format!("node {node_id} is only a broker; remove it from the voters, or add `controller` to \
+                 process.roles"),
         ),
         Roles::Broker if voters.is_empty() && asks_nobody => reader.missing(
             BOOTSTRAP_SERVERS,
-            "a broker must know its controllers: name them here as host:port, or in controller.quorum.voters as \
-             id@host:port",
+            "a broker needs the addresses of the controllers; list them here as host:port, or in \
+             controller.quorum.voters as id@host:port",
         ),
         Roles::Controller | Roles::Both if !voters.is_empty() && !is_named => reader.wrong(
             VOTERS,
             &all,
-            format!("node {node_id} is a controller: it must be among them, as {node_id}@host:port"),
+            format!("node {node_id} is a controller and must be listed, as {node_id}@host:port"),
         ),
         _ => {}
     }
@@ -185,7 +186,7 @@ fn bootstrap_servers(reader: &Reader<'_>) -> Vec<Address> {
     for text in reader.list(BOOTSTRAP_SERVERS).unwrap_or_default() {
         match host_and_port(&text) {
             Some((host, port)) if !host.is_empty() => servers.push(Address { host, port }),
-            _ => reader.wrong(BOOTSTRAP_SERVERS, &text, "each must be host:port"),
+            _ => reader.wrong(BOOTSTRAP_SERVERS, &text, "each entry must be host:port"),
         }
     }
     servers
@@ -272,12 +273,12 @@ impl ReplicationConfig {
             (
                 "replica.socket.timeout.ms",
                 config.socket_timeout_ms,
-                "else each quiet fetch ends its connection",
+                "or idle fetch requests would time out",
             ),
             (
                 "replica.lag.time.max.ms",
                 config.lag_time_max_ms,
-                "else idle followers leave the in-sync set",
+                "or idle followers would be removed from the ISR",
             ),
         ] {
             if config.fetch_wait_max_ms > most {
@@ -299,7 +300,7 @@ fn selector(reader: &Reader<'_>) -> ReplicaSelector {
         Some(RACK_AWARE) => ReplicaSelector::RackAware,
         Some(other) => {
             let expected =
-                format!("it must be {RACK_AWARE}, or not set: this is no JVM and has no other class");
+                format!("it must be {RACK_AWARE} or unset; custom Java classes are not supported");
             reader.wrong(KEY, other, expected);
             ReplicaSelector::Leader
         }

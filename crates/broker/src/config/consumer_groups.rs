@@ -76,7 +76,7 @@ fn assignors(reader: &Reader<'_>) -> Vec<Assignor> {
         reader.wrong(
             KEY,
             &names.join(","),
-            "there are uniform and range; no Java classes are loaded",
+            "the supported assignors are uniform and range; custom Java classes are not supported",
         );
     }
     assignors

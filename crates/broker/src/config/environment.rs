@@ -136,7 +136,8 @@ impl Environment {
             |value: &String| matches!(&*value.trim().to_lowercase(), "" | "yes" | "true" | "1");
         if !self.0.get(ALLOW_PLAINTEXT).is_none_or(allows_plaintext) {
             let why =
-                "it needs TLS or SASL on every client listener, and is read only by a node without a file";
+                "this value requires TLS or SASL on every client listener, and is enforced only on a \
+                 node without a configuration file";
             found.push((ALLOW_PLAINTEXT, why.to_owned()));
         }
         found.extend(config.into_iter().flat_map(|config| self.of_jvm(config)));
@@ -149,7 +150,7 @@ impl Environment {
     fn contradicted(&self, variable: &str, value: &str) -> Option<String> {
         let synonym = format!("KAFKA_{}", variable.strip_prefix("KAFKA_CFG_")?);
         let differs = self.0.get(&synonym)?.trim() != value.trim();
-        differs.then(|| format!("{synonym} sets the same key to another value; remove one of them"))
+        differs.then(|| format!("{synonym} sets the same key to a different value; remove one of them"))
     }
 
     fn of_jvm(&self, config: &NodeConfig) -> Vec<(&'static str, String)> {
@@ -160,8 +161,9 @@ impl Environment {
             && let Some(listener) = verifying.find(|it| !secured.has(it, "ssl.crl.location"))
         {
             let why = format!(
-                "-Dcom.sun.net.ssl.checkRevocation=true asks for revocation checks, and listener {listener} has no \
-                 CRL; set ssl.crl.location, because neither distribution points nor OCSP are queried"
+                "-Dcom.sun.net.ssl.checkRevocation=true requires revocation checks, but listener \
+                 {listener} has no CRL; set ssl.crl.location (CRL distribution points and OCSP are not \
+                 supported)"
             );
             found.push((variable, why));
         }
@@ -169,8 +171,8 @@ impl Environment {
             && let Some(listener) = config.reached_by_tls().find(|it| !secured.has_truststore(it))
         {
             let why = format!(
-                "-Djavax.net.ssl.trustStore is not read, so connections to listener {listener} would trust every CA of \
-                 the system; set ssl.truststore.location"
+                "-Djavax.net.ssl.trustStore is not supported, so connections to listener {listener} \
+                 would use the system truststore; set ssl.truststore.location"
             );
             found.push((variable, why));
         }
@@ -191,19 +193,20 @@ fn ignored(variable: &str, key: &str, config: Option<&NodeConfig>) -> Option<Str
     let is_among = |beginnings: &[&str]| beginnings.iter().any(|it| variable.starts_with(it));
     if let Some((_, instead)) = OF_IMAGES.iter().find(|(beginnings, _)| is_among(beginnings)) {
         return Some(format!(
-            "this security setting would have no effect: it applies only to a node without a file, and only where its \
-             protocol is in use; check the listeners, or remove it and use {instead}"
+            "this security variable would have no effect: it applies only to a node without a \
+             configuration file, and only if its protocol is in use; check the listeners, or remove it \
+             and use {instead}"
         ));
     }
     if let Some(meant) = nearest_key(key.strip_suffix(".file").unwrap_or(key), OF_ACCESS.into_iter()) {
         let meant = meant.to_uppercase().replace('.', "_");
         return Some(format!(
-            "this security setting is not read; give its value in KAFKA_{meant}"
+            "this security variable is not supported; set the value in KAFKA_{meant}"
         ));
     }
     let listeners = config.map_or(&[][..], |config| config.listeners.as_slice());
     let why = unread(key, listeners)
-        .or_else(|| Some(format!("there is no listener {}", absent_listener(key, config?)?)))?;
+        .or_else(|| Some(format!("listener {} does not exist", absent_listener(key, config?)?)))?;
     Some(format!(
         "it sets {key} (`__` stands for an underscore, `___` for a dash): {why}"
     ))

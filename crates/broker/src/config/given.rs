@@ -26,7 +26,7 @@ pub(super) const SETTINGS_MAX: usize = 2_000;
 #[derive(Debug, thiserror::Error)]
 pub enum ReadError {
     /// The file cannot be opened.
-    #[error("cannot read the configuration {}: {cause}", path.display())]
+    #[error("cannot read configuration file {}: {cause}", path.display())]
     Open {
         /// The file.
         path: PathBuf,
@@ -42,7 +42,7 @@ pub enum ReadError {
         cause: PropertiesError,
     },
     /// The file has no end.
-    #[error("{} is not a properties file: it has more than {} MiB", .0.display(), FILE_MAX >> 20)]
+    #[error("{} is not a properties file: it is larger than {} MiB", .0.display(), FILE_MAX >> 20)]
     TooLarge(PathBuf),
 }
 
@@ -65,7 +65,7 @@ impl fmt::Display for Origin {
             Origin::File(path, line) => write!(f, "{}:{line}", path.display()),
             Origin::Variable(name) => f.write_str(name),
             Origin::Flag(flag) => f.write_str(flag),
-            Origin::Chosen => f.write_str("chosen for you"),
+            Origin::Chosen => f.write_str("set automatically"),
         }
     }
 }
@@ -104,7 +104,7 @@ pub struct Repeated {
 impl fmt::Display for Repeated {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Repeated { name, earlier, later } = self;
-        write!(f, "{earlier}: {name} is without effect: {later} sets it again")
+        write!(f, "{earlier}: {name} has no effect: it is overridden by {later}")
     }
 }
 
@@ -120,7 +120,7 @@ impl Given {
             if count == SETTINGS_MAX {
                 return Err(unreadable(
                     path,
-                    format!("it has more than the limit of {SETTINGS_MAX} settings"),
+                    format!("it exceeds the limit of {SETTINGS_MAX} keys"),
                 ));
             }
             let property = property.map_err(|cause| ReadError::Syntax {
@@ -255,7 +255,7 @@ pub fn read_file(path: &Path) -> Result<Vec<u8>, ReadError> {
     match content.contains(&0) {
         true => Err(unreadable(
             path,
-            "it has NUL bytes, so it is not a text file".to_owned(),
+            "it contains NUL bytes and is not a text file".to_owned(),
         )),
         false => Ok(content),
     }
@@ -272,7 +272,7 @@ fn unreadable(path: &Path, cause: String) -> ReadError {
 /// somebody.
 fn open(path: &Path) -> io::Result<std::fs::File> {
     if std::fs::symlink_metadata(path)?.file_type().is_fifo() {
-        let error = "it is a named pipe; give a file";
+        let error = "it is a named pipe; specify a regular file";
         return Err(io::Error::new(io::ErrorKind::InvalidInput, error));
     }
     std::fs::File::open(path)
@@ -301,7 +301,7 @@ mod tests {
         let kind = rustix::fs::FileType::Fifo;
         rustix::fs::mknodat(rustix::fs::CWD, &pipe, kind, 0o600.into(), 0).unwrap();
         let refused = Given::in_file(&pipe).unwrap_err().to_string();
-        assert!(refused.ends_with("it is a named pipe; give a file"), "{refused}");
+        assert!(refused.ends_with("it is a named pipe; specify a regular file"), "{refused}");
     }
 
     #[test]
@@ -342,7 +342,7 @@ mod tests {
         assert_eq!(place("log.dir").as_deref(), Some("--override"));
         assert_eq!(place("node.id"), None);
         let path = file.path().display();
-        let repeated = format!("{path}:2: num.io.threads is without effect: {path}:3 sets it again");
+        let repeated = format!("{path}:2: num.io.threads has no effect: it is overridden by {path}:3");
         assert_eq!(given.repeated().len(), 1);
         assert_eq!(given.repeated()[0].to_string(), repeated);
     }
@@ -352,12 +352,12 @@ mod tests {
         let (_file, utf16) = file(b"\xff\xfea\0=");
         assert!(utf16.unwrap_err().to_string().ends_with("save it as UTF-8"));
         let (_file, escape) = file(b"a=1\nlog.dir=C:\\users");
-        assert!(escape.unwrap_err().to_string().contains("line 2 has \\u"));
+        assert!(escape.unwrap_err().to_string().contains("line 2: \\u must be followed"));
         let endless = Given::in_file(Path::new("/dev/zero")).unwrap_err();
-        assert!(endless.to_string().ends_with("more than 16 MiB"), "{endless}");
+        assert!(endless.to_string().ends_with("larger than 16 MiB"), "{endless}");
         for path in ["/no/such.properties", "/tmp"] {
             let error = Given::in_file(Path::new(path)).unwrap_err().to_string();
-            let expected = format!("cannot read the configuration {path}: ");
+            let expected = format!("cannot read configuration file {path}: ");
             assert!(error.starts_with(&expected), "{error}");
         }
     }

@@ -129,7 +129,7 @@ impl Listeners {
         };
         if advertised.is_empty() && texts.roles.is_broker() {
             let all = texts.advertised.as_deref().unwrap_or_default().join(",");
-            let expected = "at least one must be a listener for clients, as in PLAINTEXT://localhost:9092";
+            let expected = "at least one must be a client listener, such as PLAINTEXT://localhost:9092";
             mistakes.add(invalid(ADVERTISED, &all, expected));
         }
         // The quorum needs each controller's listener, given or not.
@@ -163,14 +163,14 @@ fn listener(
         return Err(invalid(
             KEY,
             text,
-            format!("the name {} is used twice", endpoint.name),
+            format!("listener name {} is used twice", endpoint.name),
         ));
     }
     if endpoint.port != 0 && bound.iter().any(|other| collide(&other.endpoint, &endpoint)) {
         return Err(invalid(
             KEY,
             text,
-            format!("the port {} is used twice", endpoint.port),
+            format!("port {} is used twice", endpoint.port),
         ));
     }
     Ok(Listener {
@@ -201,28 +201,28 @@ fn fit_the_roles(texts: &Texts, bound: &[Listener], mistakes: &Mistakes) -> bool
         let is_bound = |name: &&String| of(ListenerUse::Controller).any(|bound| bound == **name);
         if let Some(name) = texts.controller_names.iter().find(|name| !is_bound(name)) {
             let expected = format!(
-                "it must have the one that controller.listener.names names too, as in {name}://:9093"
+                "it must include the listener in controller.listener.names, such as {name}://:9093"
             );
             wrong("listeners", &all, expected);
         }
     } else if let Some(name) = of(ListenerUse::Controller).next() {
         let expected = format!(
-            "{name} is in controller.listener.names, and this node is a broker only: it must not be among the \
-                 `listeners`"
+            "{name} is a controller listener (controller.listener.names), but this node is only a \
+             broker; remove it from `listeners`"
         );
         wrong("listeners", &all, expected);
     }
     let for_clients = of(ListenerUse::Broker).next();
     match (texts.roles.is_broker(), for_clients) {
         (true, None) => {
-            let expected = "at least one must not be in controller.listener.names, so that clients have one, as in \
-                            PLAINTEXT://:9092";
+            let expected = "a broker needs a client listener that is not in controller.listener.names, \
+                 such as PLAINTEXT://:9092";
             wrong("listeners", &all, expected.to_owned());
         }
         (false, Some(name)) => {
             let expected = format!(
-                "{name} is a listener for clients, and this node is a controller only: each must be in \
-                 controller.listener.names"
+                "{name} is a client listener, but this node is only a controller; every listener must be \
+                 in controller.listener.names"
             );
             wrong("listeners", &all, expected);
         }
@@ -247,7 +247,7 @@ fn protocol_map(texts: &Texts, mistakes: &Mistakes) -> BTreeMap<String, Security
     let items = texts.protocol_map.split(',').map(str::trim);
     for item in items.filter(|item| !item.is_empty()) {
         let Some((name, protocol)) = item.split_once(':') else {
-            mistakes.add(invalid(KEY, item, "each item must be NAME:PROTOCOL"));
+            mistakes.add(invalid(KEY, item, "each entry must be NAME:PROTOCOL"));
             continue;
         };
         match SecurityProtocol::from_name(protocol.trim()) {
@@ -255,7 +255,7 @@ fn protocol_map(texts: &Texts, mistakes: &Mistakes) -> BTreeMap<String, Security
                 protocols.insert(name.trim().to_uppercase(), protocol);
             }
             None => {
-                let expected = "a protocol is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
+                let expected = "the protocol must be PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL";
                 mistakes.add(invalid(KEY, item, expected));
             }
         }
@@ -279,7 +279,7 @@ fn protocol_of(
             "listeners",
             text,
             format!(
-                "listener.security.protocol.map must say which protocol {} is",
+                "listener {} has no security protocol in listener.security.protocol.map",
                 endpoint.name
             ),
         )),
@@ -308,13 +308,13 @@ fn read_advertised(
             .iter()
             .any(|listener| listener.endpoint.name == endpoint.name);
         if !is_bound && texts.roles.is_broker() {
-            let expected = "its name must be one of the listeners";
+            let expected = "its name must match an entry in `listeners`";
             mistakes.add(invalid(ADVERTISED, text, expected));
         } else if endpoint.host.is_empty() {
             endpoint.host = host_name();
             endpoints.push(endpoint);
         } else if endpoint.takes_every_address() {
-            let expected = "clients cannot connect to that address; name one that they can reach";
+            let expected = "clients cannot connect to a wildcard address; use a routable host name or IP address";
             mistakes.add(invalid(ADVERTISED, text, expected));
         } else {
             endpoints.push(endpoint);
@@ -341,7 +341,7 @@ fn endpoint(key: &str, text: &str) -> Result<Endpoint, ConfigError> {
         invalid(
             key,
             text,
-            "it must be NAME://host:port with a port of 65535 at most, as in PLAINTEXT://localhost:9092",
+            "it must be NAME://host:port with a port up to 65535, such as PLAINTEXT://localhost:9092",
         )
     };
     let (name, address) = text.split_once("://").ok_or_else(wrong)?;
@@ -443,10 +443,10 @@ mod tests {
             (
                 &["OTHER://:1", CONTROLLER],
                 None,
-                "listener.security.protocol.map must say",
+                "no security protocol in listener.security.protocol.map",
             ),
-            (&[CONTROLLER], None, "so that clients have one"),
-            (&["PLAINTEXT://:1"], None, "as in CONTROLLER://:9093"),
+            (&[CONTROLLER], None, "a broker needs a client listener"),
+            (&["PLAINTEXT://:1"], None, "such as CONTROLLER://:9093"),
             (
                 &["PLAINTEXT://0.0.0.0:1", CONTROLLER],
                 Some(&["PLAINTEXT://[::]:1"]),
@@ -455,12 +455,12 @@ mod tests {
             (
                 &["PLAINTEXT://:1", CONTROLLER],
                 Some(&["CONTROLLER://h:1"]),
-                "a listener for clients",
+                "must be a client listener",
             ),
             (
                 &["PLAINTEXT://:1", CONTROLLER],
                 Some(&["INSIDE://h:1"]),
-                "one of the listeners",
+                "must match an entry in `listeners`",
             ),
         ];
         for (listeners, advertised, expected) in cases {
@@ -508,15 +508,15 @@ mod tests {
             (
                 Roles::Broker,
                 &[client, CONTROLLER][..],
-                "this node is a broker only",
+                "this node is only a broker",
             ),
             (
                 Roles::Controller,
                 &[client, CONTROLLER],
-                "this node is a controller only",
+                "this node is only a controller",
             ),
-            (Roles::Controller, &[client], "as in CONTROLLER://:9093"),
-            (Roles::Both, &[client], "as in CONTROLLER://:9093"),
+            (Roles::Controller, &[client], "such as CONTROLLER://:9093"),
+            (Roles::Both, &[client], "such as CONTROLLER://:9093"),
         ] {
             let error = told(roles, listeners, None).unwrap_err();
             assert!(error.contains(words), "{roles:?} {listeners:?}: {error}");

@@ -461,7 +461,7 @@ fn refuse_what_is_not_enforced(reader: &Reader<'_>) {
     for name in NOT_ENFORCED {
         let text = reader.properties.get(name);
         if let Some(text) = text.filter(|text| !text.trim().is_empty()) {
-            let what = "it must not be set: this version has no such check, and would let everything pass";
+            let what = "it must not be set: this plugin is not supported, so its checks would not be enforced";
             reader.wrong(name, text, what);
         }
     }
@@ -480,7 +480,7 @@ fn node_id(reader: &Reader<'_>) -> BrokerId {
         }
         (Some(id), _) | (None, Some(id)) => id,
         (None, None) => {
-            reader.missing("node.id", "it must be a number that no other node has, such as 1");
+            reader.missing("node.id", "it must be an integer that is unique in the cluster, such as 1");
             0
         }
     };
@@ -494,8 +494,8 @@ fn controller_listeners(reader: &Reader<'_>) -> Vec<String> {
         return vec![zookeeper::CONTROLLER.to_owned()];
     }
     if names.is_empty() {
-        let expected = "it must be the name of the controller's listener, such as CONTROLLER, with CONTROLLER://:9093 \
-                        among the `listeners` of a controller";
+        let expected = "it must be the name of the controller listener, such as CONTROLLER; a controller \
+             also needs CONTROLLER://:9093 in `listeners`";
         reader.missing("controller.listener.names", expected);
     }
     names.iter().map(|name| name.to_uppercase()).collect()
@@ -521,7 +521,8 @@ fn running_listeners(reader: &Reader<'_>, at_start: &NodeConfig) -> Vec<Listener
     let mut told = at_start.listeners.iter().filter(|it| at_start.has_told_of(it));
     if let Some(lacking) = told.find(|it| !wanted.contains(it)) {
         let expected = format!(
-            "{} is advertised, and cannot be changed while a node runs: change it in its file, and restart it",
+            "{} is advertised and cannot be changed dynamically; change it in the configuration file and \
+             restart the node",
             lacking.endpoint
         );
         reader.wrong("listeners", &texts.listeners.join(","), expected);
@@ -555,7 +556,7 @@ fn inter_broker_listener(reader: &Reader<'_>, listeners: &Listeners) -> String {
     };
     let advertised = &listeners.advertised;
     if !advertised.is_empty() && !advertised.iter().any(|endpoint| endpoint.name == name) {
-        let expected = "it must name a listener that is advertised; set inter.broker.listener.name";
+        let expected = "it must name an advertised listener; set inter.broker.listener.name";
         reader.wrong(key, &name, expected);
     }
     name
@@ -572,7 +573,7 @@ fn log_dirs(reader: &Reader<'_>) -> Vec<PathBuf> {
     let mut dirs: Vec<PathBuf> = Vec::new();
     for dir in given {
         if dir.is_empty() || dir_called(&dirs, Path::new(&dir)).is_some() {
-            reader.wrong(key, &dir, "each must be a directory, named once");
+            reader.wrong(key, &dir, "entries must be non-empty and unique");
         }
         dirs.push(PathBuf::from(dir));
     }
@@ -603,7 +604,7 @@ fn cordoned_log_dirs(reader: &Reader<'_>, log_dirs: &[PathBuf]) -> Vec<PathBuf> 
         if let Some(dir) = dir_called(log_dirs, Path::new(&name)) {
             cordoned.push(dir.clone());
         } else {
-            reader.wrong(KEY, &name, "each must be one of log.dirs, or * for all of them");
+            reader.wrong(KEY, &name, "each entry must be one of log.dirs, or * for all");
         }
     }
     cordoned
@@ -655,7 +656,7 @@ pub(crate) const PER_IP_LIMITS: [&str; 2] = ["max.connections.per.ip", "max.conn
 /// Checks the values of [`PER_IP_LIMITS`] together.
 pub(crate) fn check_per_ip_limits([limit, overrides]: [Option<&str>; 2]) -> Result<(), ConfigError> {
     if limit.is_some_and(|it| it.trim().parse() == Ok(0)) && overrides.is_none_or(|it| !it.contains(':')) {
-        let expected = "no client could connect; 0 needs addresses in max.connections.per.ip.overrides";
+        let expected = "no client could connect; 0 requires max.connections.per.ip.overrides";
         return Err(invalid(PER_IP_LIMITS[0], "0", expected));
     }
     Ok(())
@@ -672,7 +673,7 @@ fn per_ip_overrides(reader: &Reader<'_>) -> Vec<(String, usize)> {
         match limit_of(item) {
             Some(limit) => overrides.push(limit),
             None if item.is_empty() => {}
-            None => reader.wrong(KEY, item, "each must be address:number"),
+            None => reader.wrong(KEY, item, "each entry must be address:count"),
         }
     }
     overrides
@@ -784,19 +785,19 @@ mod tests {
     fn a_wrong_value_names_key_value_and_what_is_allowed() {
         assert_eq!(
             error(&[("num.io.threads", "many")]),
-            "num.io.threads=\"many\" is not allowed: it must be a whole number from 1 to 2147483647"
+            "num.io.threads=\"many\" is not allowed: it must be an integer from 1 to 2147483647"
         );
         assert!(error(&[("ssl.client.auth", "perhaps")]).contains("required, requested, none"));
         assert!(error(&[("process.roles", "leader")]).contains("broker, controller"));
-        assert!(error(&[("controller.quorum.voters", "9@a:1")]).contains("among them, as 1@host:port"));
+        assert!(error(&[("controller.quorum.voters", "9@a:1")]).contains("must be listed, as 1@host:port"));
         assert!(error(&[("controller.quorum.voters", "1")]).contains("id@host:port"));
         assert!(error(&[("broker.id", "2")]).contains("must equal node.id=1"));
-        assert!(error(&[("log.dirs", "/a,/a")]).contains("named once"));
+        assert!(error(&[("log.dirs", "/a,/a")]).contains("non-empty and unique"));
         assert!(error(&[("log.dirs", "")]).contains("at least one directory"));
         assert!(error(&[("inter.broker.listener.name", "NONE")]).contains("advertised"));
-        assert!(error(&[("max.connections.per.ip.overrides", "localhost")]).contains("address:number"));
+        assert!(error(&[("max.connections.per.ip.overrides", "localhost")]).contains("address:count"));
         assert!(error(&[("group.min.session.timeout.ms", "9000000")]).contains("must not exceed"));
-        assert!(error(&[("connections.max.idle.ms", "x")]).contains("whole number"));
+        assert!(error(&[("connections.max.idle.ms", "x")]).contains("an integer"));
     }
 
     // KAFKA-20901.
@@ -809,7 +810,7 @@ mod tests {
         assert_eq!(config.cordoned_log_dirs, config.log_dirs[..2]);
         assert_eq!(whole_path(&config.log_dirs[0]).as_os_str(), whole.as_os_str());
         assert_eq!(whole_path(Path::new("/a//b/")).to_str(), Some("/a/b"));
-        assert!(error(&[("log.dirs", "/a,/a/")]).contains("named once"));
+        assert!(error(&[("log.dirs", "/a,/a/")]).contains("non-empty and unique"));
     }
 
     #[test]

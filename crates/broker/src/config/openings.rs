@@ -45,8 +45,8 @@ impl Given {
             let found = self.of_listener(listener).into_iter();
             openings.extend(found.map(|(lack, advice)| {
                 let whose = match listener.used_by {
-                    ListenerUse::Broker => "the listener",
-                    ListenerUse::Controller => "the controller's listener",
+                    ListenerUse::Broker => "listener",
+                    ListenerUse::Controller => "controller listener",
                 };
                 Opening {
                     what: format!("{whose} {} {lack}", listener.endpoint),
@@ -62,7 +62,7 @@ impl Given {
             openings.push(Opening {
                 what: "http.listener has no authentication".to_owned(),
                 is_local: is_loopback(&http.host),
-                advice: "/metrics names every topic and group; let only your monitoring reach it",
+                advice: "/metrics exposes every topic and group name; restrict access to your monitoring system",
             });
         }
         openings.extend(of_web(config));
@@ -77,9 +77,9 @@ impl Given {
                 .into_iter()
                 .filter(|path| is_for_all(path, READ))
                 .map(|path| Opening {
-                    what: format!("{} holds secrets, and every user may read it", path.display()),
+                    what: format!("{} contains secrets and is world-readable", path.display()),
                     is_local: true,
-                    advice: "take that right away with `chmod o-r`",
+                    advice: "run `chmod o-r` on it",
                 }),
         );
         openings.extend(of_metadata(config));
@@ -97,26 +97,28 @@ impl Given {
         let name = &listener.endpoint.name;
         let by_strangers = match listener.used_by {
             ListenerUse::Broker => {
-                "who reaches it is User:ANONYMOUS; make it SASL_SSL, as `gracchus storage format --secure` does for a new node"
+                "any client can connect as User:ANONYMOUS; use SASL_SSL, as `gracchus storage format \
+                 --secure` does for a new node"
             }
             ListenerUse::Controller => {
-                "who reaches it can pose as a node, and read and change all metadata; make it SSL with ssl.client.auth=required"
+                "any client can impersonate a node and read or modify all metadata; use SSL with \
+                 ssl.client.auth=required"
             }
         };
         match listener.protocol {
             SecurityProtocol::Plaintext => vec![("has neither encryption nor authentication", by_strangers)],
             SecurityProtocol::Ssl if self.of_named(name, "ssl.client.auth") != "required" => {
-                vec![("does not demand a certificate", by_strangers)]
+                vec![("does not require client certificates", by_strangers)]
             }
             SecurityProtocol::SaslPlaintext => {
                 let mut found = vec![(
                     "has no encryption",
-                    "who can listen reads all, and can take a connection over; make it SASL_SSL",
+                    "traffic can be read and connections hijacked on the network; use SASL_SSL",
                 )];
                 let mut mechanisms = self.of_named(name, "sasl.enabled.mechanisms").split(',');
                 if mechanisms.any(|mechanism| matches!(mechanism.trim(), "PLAIN" | "OAUTHBEARER")) {
-                    let advice = "PLAIN and OAUTHBEARER send them as they are; make it SASL_SSL";
-                    found.push(("takes passwords or tokens in clear text", advice));
+                    let advice = "PLAIN and OAUTHBEARER do not encrypt credentials; use SASL_SSL";
+                    found.push(("accepts passwords or tokens in plaintext", advice));
                 }
                 found
             }
@@ -127,20 +129,23 @@ impl Given {
     fn of_node(&self, config: &NodeConfig) -> Vec<(&'static str, &'static str)> {
         let mut found = Vec::new();
         if self.get("authorizer.class.name").is_none_or(str::is_empty) {
-            let advice = "who is let in may do everything; set \
-                          authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer and super.users";
-            found.push(("there is no authorizer", advice));
+            let advice = "every client is allowed all operations; set \
+                 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer and \
+                 super.users";
+            found.push(("no authorizer is configured", advice));
         } else {
             let for_everyone = self.get("allow.everyone.if.no.acl.found");
             if for_everyone.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
                 let advice =
-                    "everybody may do everything to what has no rule, the cluster included; set it to false";
+                    "every principal has full access to resources without ACLs, including the cluster; \
+                     set it to false";
                 found.push(("allow.everyone.if.no.acl.found is true", advice));
             }
             let mut super_users = self.get("super.users").unwrap_or_default().split(';');
             if super_users.any(|user| user.trim() == ANONYMOUS) {
-                let advice = "who does not say who it is may do everything; have nodes authenticate, and name them instead";
-                found.push(("User:ANONYMOUS is among super.users", advice));
+                let advice = "unauthenticated clients are allowed all operations; enable authentication \
+                     between nodes and list their principals instead";
+                found.push(("super.users includes User:ANONYMOUS", advice));
             }
         }
         let mut to_nodes = config
@@ -152,9 +157,9 @@ impl Given {
             self.of_named(name, "ssl.endpoint.identification.algorithm")
                 .is_empty()
         }) {
-            let advice = "who has any certificate of a trusted authority can pose as a node; set \
-                          ssl.endpoint.identification.algorithm=https";
-            found.push(("the host names of other nodes are not checked", advice));
+            let advice = "any certificate from a trusted CA can impersonate a node; set \
+                 ssl.endpoint.identification.algorithm=https";
+            found.push(("host name verification between nodes is disabled", advice));
         }
         found
     }
@@ -206,9 +211,9 @@ fn of_web(config: &NodeConfig) -> Vec<Opening> {
         let (lack, advice) = match (has_sign_in, served.has_tls) {
             (false, _) => (
                 "has no authentication",
-                "who reaches it is User:ANONYMOUS; with a listener that has SASL people sign in",
+                "any client can connect as User:ANONYMOUS; add a SASL listener to require sign-in",
             ),
-            (true, false) => ("takes passwords or tokens in clear text", "make it https"),
+            (true, false) => ("accepts passwords or tokens in plaintext", "use https"),
             (true, true) => return None,
         };
         Some(Opening {
@@ -227,11 +232,11 @@ fn of_metadata(config: &NodeConfig) -> Option<Opening> {
     let folder = &config.metadata_log_dir;
     (is_secured && is_for_all(folder, ENTER)).then(|| Opening {
         what: format!(
-            "{} holds the cluster's secrets, and every user may enter it",
+            "{} contains the cluster's secrets and is accessible to all users",
             folder.display()
         ),
         is_local: true,
-        advice: "take that right away with `chmod o-rx`",
+        advice: "run `chmod o-rx` on it",
     })
 }
 
@@ -279,10 +284,10 @@ mod tests {
                 &[("sasl.enabled.mechanisms", "SCRAM-SHA-256, PLAIN")]
             ),
             [
-                "the listener PLAINTEXT://a:1 has no encryption",
-                "the listener PLAINTEXT://a:1 takes passwords or tokens in clear text",
-                "the controller's listener CONTROLLER://a:2 does not demand a certificate",
-                "there is no authorizer",
+                "listener PLAINTEXT://a:1 has no encryption",
+                "listener PLAINTEXT://a:1 accepts passwords or tokens in plaintext",
+                "controller listener CONTROLLER://a:2 does not require client certificates",
+                "no authorizer is configured",
             ]
         );
         let lax = [
@@ -295,8 +300,8 @@ mod tests {
             open([SaslSsl, SaslSsl], &lax),
             [
                 "allow.everyone.if.no.acl.found is true",
-                "User:ANONYMOUS is among super.users",
-                "the host names of other nodes are not checked",
+                "super.users includes User:ANONYMOUS",
+                "host name verification between nodes is disabled",
             ]
         );
     }
@@ -353,7 +358,7 @@ mod tests {
             let openings = given.openings(&node("PLAINTEXT://a:1,CONTROLLER://a:2", [SaslSsl; 2]));
             let all = format!("{openings:?} {given:?}");
             assert!(!all.contains("hunter2"), "{all}");
-            all.contains("holds secrets")
+            all.contains("contains secrets")
         };
         let login = "listener.name.x.plain.sasl.jaas.config=Module required";
         assert!(told(&format!("{login} user_a=\"hunter2\";"), 0o644));

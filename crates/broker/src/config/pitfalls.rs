@@ -17,13 +17,13 @@ impl Given {
                 .iter()
                 .any(|it| value.contains(it));
             let what = if is_in_file && without_comment(value) != value {
-                "`#` starts no comment here, and is part of the value; put the comment on a line of its own"
+                "`#` does not start a comment here and is part of the value; put the comment on its own line"
             } else if without_quotes(value) != value {
                 "the quotes are part of the value"
             } else if is_in_file && is_utf8_read_as_latin1(value) {
                 "the value is UTF-8, but is read as ISO 8859-1, as in Kafka; write other characters as \\uXXXX"
             } else if has_reference && !self.references.has(name) {
-                "the reference is taken literally, because config.providers does not list its provider"
+                "the reference is not resolved because config.providers does not list its provider"
             } else {
                 return None;
             };
@@ -50,13 +50,13 @@ impl Given {
                 "ssl.client.auth",
                 self.get("ssl.client.auth") != Some("none")
                     && !protocols().any(|it| it == SecurityProtocol::Ssl),
-                "it applies only to SSL listeners; one with SASL_SSL needs listener.name.NAME.ssl.client.auth",
+                "it applies only to SSL listeners; for SASL_SSL, set listener.name.NAME.ssl.client.auth",
             ),
         ];
         let warnings = unused
             .into_iter()
             .filter_map(|(key, is_unused, why)| match self.origin(key)? {
-                Origin::Variable(name) if is_unused => Some(format!("{name} secures no listener: {why}")),
+                Origin::Variable(name) if is_unused => Some(format!("{name} has no effect: {why}")),
                 _ => None,
             });
         warnings.collect()

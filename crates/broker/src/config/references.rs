@@ -93,7 +93,7 @@ impl References {
 /// Dynamic settings are never resolved (CVE-2024-31141), so a reference in a secret would itself become the password.
 pub(super) fn in_dynamic_secrets(at_start: &Properties, dynamic: &Properties) -> Vec<ConfigError> {
     const WHY: &str =
-        "config.providers are not applied to dynamic settings; put the reference in the node's file";
+        "config.providers do not apply to dynamic configuration; put the reference in the configuration file";
     let providers = [at_start, dynamic].map(Providers::new);
     dynamic
         .iter()

@@ -52,7 +52,8 @@ impl std::fmt::Display for UnknownKey {
         }
         if self.name.len() >= PIECE_LETTERS_MIN && !self.name.contains('.') {
             return f.write_str(
-                "this line is ignored, and may be a piece of a secret; does the one before lack its \\?",
+                "this line is ignored and may be part of a secret; is the previous line missing a \
+                 trailing \\?",
             );
         }
         write!(f, "unknown key {} is ignored", self.name)?;
@@ -79,7 +80,7 @@ impl std::fmt::Display for Lonely {
         let Lonely { name, copies, effect } = self;
         write!(
             f,
-            "{name} is {copies}, and this is one node: {effect}; set {name}=1"
+            "{name} is {copies}, but the cluster has only one node: {effect}; set {name}=1"
         )
     }
 }
@@ -88,13 +89,13 @@ impl std::fmt::Display for Lonely {
 const COPIES: [(&str, &str); 3] = [
     (
         "offsets.topic.replication.factor",
-        "consumer groups wait until there are more, unless __consumer_offsets is there already",
+        "consumer groups are unavailable until more brokers join, unless __consumer_offsets already exists",
     ),
     (
         "default.replication.factor",
-        "topics that do not say how many copies they want cannot be made",
+        "topics cannot be created without an explicit replication factor",
     ),
-    ("min.insync.replicas", "records with acks=all are refused"),
+    ("min.insync.replicas", "writes with acks=all are rejected"),
 ];
 
 impl Given {
@@ -224,21 +225,22 @@ fn doubtful(node: &NodeConfig) -> Vec<String> {
     let mut doubtful = Vec::new();
     if node.sessions.is_tight() {
         doubtful.push(format!(
-            "broker.heartbeat.interval.ms is {interval}, more than half of broker.session.timeout.ms={timeout}: a broker \
-             that loses one heartbeat is fenced"
+            "broker.heartbeat.interval.ms is {interval}, more than half of \
+             broker.session.timeout.ms={timeout}: a single missed heartbeat fences the broker"
         ));
     }
     if node.quorum.zookeeper.is_none() && zookeeper::is_set(&node.properties, zookeeper::CONNECT) {
-        doubtful.push("zookeeper.connect is ignored: this node names a quorum of controllers".to_owned());
+        doubtful.push("zookeeper.connect is ignored because a controller quorum is configured".to_owned());
     }
     // ZooKeeper does not say how many brokers there will be.
     const REPLICAS: &str = "offsets.topic.replication.factor";
     if node.quorum.zookeeper.is_some() && !node.properties.contains_key(REPLICAS) {
-        doubtful.push(format!("{REPLICAS} defaults to 3: consumer groups wait until 3 brokers run; set it to 1 for a single broker"));
+        doubtful.push(format!("{REPLICAS} defaults to 3: consumer groups are unavailable until 3 brokers \
+             are running; set it to 1 for a single broker"));
     }
     for name in node.properties.keys() {
         if let Some(listener) = absent_listener(name, node) {
-            doubtful.push(format!("{name} has no effect: there is no listener {listener}"));
+            doubtful.push(format!("{name} has no effect: listener {listener} does not exist"));
         }
     }
     doubtful
@@ -272,18 +274,18 @@ fn has_free_name(name: &str) -> bool {
 const RETIRED: [(&str, &str); 13] = [
     (
         "zookeeper.",
-        "docs/operations/zookeeper.md has the keys that are read",
+        "see docs/operations/zookeeper.md for the supported keys",
     ),
     ("control.plane.listener.name", "see controller.listener.names"),
-    ("advertised.host.name", "its place is advertised.listeners"),
-    ("advertised.port", "its place is advertised.listeners"),
-    ("host.name", "its place is `listeners`"),
-    ("port", "its place is `listeners`"),
+    ("advertised.host.name", "use advertised.listeners instead"),
+    ("advertised.port", "use advertised.listeners instead"),
+    ("host.name", "use `listeners` instead"),
+    ("port", "use `listeners` instead"),
     (
         "inter.broker.protocol.version",
-        "the cluster keeps its metadata.version itself",
+        "it was replaced by the cluster's metadata.version",
     ),
-    ("log.message.format.version", "there is one format of records"),
+    ("log.message.format.version", "only one record format is supported"),
     (
         "log.message.timestamp.difference.max.ms",
         "see log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
@@ -291,7 +293,7 @@ const RETIRED: [(&str, &str); 13] = [
     ("broker.id.generation.enable", "node.id must be set"),
     ("reserved.broker.max.id", "node.id must be set"),
     ("delegation.token.master.key", "see delegation.token.secret.key"),
-    ("password.encoder.", "it was for passwords in ZooKeeper"),
+    ("password.encoder.", "it applied only to passwords stored in ZooKeeper"),
 ];
 
 /// What became of a key that Apache Kafka had once.
@@ -308,7 +310,7 @@ fn hint(name: &str) -> Option<String> {
         return Some(became.to_owned());
     }
     if !name.is_ascii() {
-        return Some("it has a character outside ASCII, such as a no-break space".to_owned());
+        return Some("it contains a non-ASCII character, such as a no-break space".to_owned());
     }
     nearest_key(name, broker_keys().map(|key| key.name)).map(|nearest| format!("did you mean {nearest}?"))
 }
@@ -365,8 +367,8 @@ mod tests {
             [
                 "--override: unknown key entirely.other is ignored",
                 "--override: unknown key log.dirss is ignored; did you mean log.dirs?",
-                "--override: unknown key port is ignored; its place is `listeners`",
-                "--override: unknown key zookeeper.max.in.flight.requests is ignored; docs/operations/zookeeper.md has the keys that are read",
+                "--override: unknown key port is ignored; use `listeners` instead",
+                "--override: unknown key zookeeper.max.in.flight.requests is ignored; see docs/operations/zookeeper.md for the supported keys",
             ]
         );
     }

@@ -123,12 +123,12 @@ impl SaslConfig {
             .peekable();
         if names.peek().is_none() {
             let expected =
-                format!("the listener {listener} has SASL, and needs a mechanism such as SCRAM-SHA-512");
+                format!("listener {listener} uses SASL and needs a mechanism, such as SCRAM-SHA-512");
             reader.wrong(key, &text, expected);
         }
         for name in names {
             if jaas::module_of(name).is_none() {
-                let expected = "a mechanism is PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI";
+                let expected = "the mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI";
                 reader.wrong(key, name, expected);
             } else if mechanisms.iter().all(|other| other.name != name) {
                 mechanisms.push(self.mechanism(reader, listener, name));
@@ -146,7 +146,7 @@ impl SaslConfig {
                 match given.strip_prefix(prefix.as_str()) {
                     Some(MAX_REAUTH) if !prefix.is_empty() => match text.trim().parse() {
                         Ok(ms) => max_reauth_ms = Some(ms),
-                        Err(_) => reader.wrong(given, text, "it must be a whole number"),
+                        Err(_) => reader.wrong(given, text, "it must be an integer"),
                     },
                     Some(key) if is_read_by(name, key) => {
                         settings.insert(key.to_owned(), Secret::new(text.as_str()));
@@ -191,7 +191,7 @@ impl SaslConfig {
         if let Some(text) = properties.get(&key).filter(|text| !text.trim().is_empty()) {
             return match Entry::parse(text) {
                 Ok(entry) if fits(&entry) => Ok(vec![entry]),
-                Ok(_) => Err(format!("it must begin with {module}")),
+                Ok(_) => Err(format!("it must start with {module}")),
                 Err(error) => Err(error.to_string()),
             };
         }
@@ -208,11 +208,11 @@ impl SaslConfig {
         entries.sort_by_key(|entry| entry.module != module);
         match (mechanism, entries.is_empty()) {
             (PLAIN, true) => Err(format!(
-                "it must say who may log in: {module} required user_NAME=\"PASSWORD\";"
+                "it must define the users: {module} required user_NAME=\"PASSWORD\";"
             )),
             ("GSSAPI", true) => Err(format!(
-                "it must name the keytab: {module} required useKeyTab=true keyTab=\"FILE\" principal=\"NAME\"; or \
-                 {ENABLED} must name other mechanisms than GSSAPI, which is its default"
+                "it must specify the keytab: {module} required useKeyTab=true keyTab=\"FILE\" \
+                 principal=\"NAME\"; or remove GSSAPI, the default, from {ENABLED}"
             )),
             _ => Ok(entries),
         }

@@ -45,7 +45,8 @@ impl SecuredConfig {
                 reader.wrong(
                     name,
                     text,
-                    "it must not be set: no Java class is loaded, so none of its checks would be made",
+                    "it must not be set: custom Java classes are not supported, so its checks would not \
+                     be enforced",
                 );
             }
         }
@@ -66,7 +67,7 @@ impl SecuredConfig {
             let has = |key| self.has(name, key);
             if listener.protocol.has_tls() && !has("ssl.keystore.location") && !has("ssl.keystore.key") {
                 let expected =
-                    format!("the listener {name} speaks TLS, and needs a key with its certificate");
+                    format!("listener {name} uses TLS and needs a private key and certificate");
                 reader.mistakes.add(ConfigError::Missing {
                     key: "ssl.keystore.location",
                     expected,
@@ -78,7 +79,7 @@ impl SecuredConfig {
                 && wanted != listener.protocol.name()
             {
                 let expected = format!(
-                    "brokers reach each other by {name}, which is {}",
+                    "the inter-broker listener {name} uses {}",
                     listener.protocol.name()
                 );
                 reader.wrong(PROTOCOL, &wanted, expected);
@@ -174,8 +175,8 @@ fn check_controllers(reader: &Reader<'_>, listeners: &[Listener]) {
         let mut items = map.split(',').filter_map(|item| item.split_once(':'));
         if !items.any(|(named, _)| named.trim().to_uppercase() == *name) {
             let expected = format!(
-                "the listeners for clients are secured, so it must say which protocol {name} is; {name}:PLAINTEXT \
-                 leaves the cluster open to whoever reaches that port"
+                "the client listeners are secured, so the protocol of {name} must be set explicitly; \
+                 {name}:PLAINTEXT leaves the cluster open to any client that can reach that port"
             );
             reader.wrong(MAP, &map, expected);
         }

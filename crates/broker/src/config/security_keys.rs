@@ -57,16 +57,17 @@ pub(super) fn unread(name: &str, listeners: &[Listener]) -> Option<String> {
     let (listener, key) = security_key(name, listeners)?;
     if broker_key(key).is_some() {
         let has_capitals = listener.is_some_and(|it| it != it.to_lowercase());
-        return has_capitals.then(|| "a listener's name must be in lower case here".to_owned());
+        return has_capitals.then(|| "the listener name in a key prefix must be lower case".to_owned());
     }
     if keys::is_store(key) {
         let text =
-            "a node does not read librdkafka's names for stores; use ssl.keystore.* and ssl.truststore.*";
+            "librdkafka's keystore and truststore keys are not supported on a node; use ssl.keystore.* \
+             and ssl.truststore.*";
         return Some(text.to_owned());
     }
     (!keys::is_known(key)).then(|| match nearest_key(key, broker_keys().map(|it| it.name)) {
-        Some(nearest) => format!("unknown security setting; did you mean {nearest}?"),
-        None => "unknown security setting; correct its name or remove it".to_owned(),
+        Some(nearest) => format!("unknown security configuration key; did you mean {nearest}?"),
+        None => "unknown security configuration key; correct its name or remove it".to_owned(),
     })
 }
 
@@ -95,7 +96,7 @@ pub(crate) fn check_dynamic_key(name: &str, listeners: &[Listener]) -> Result<()
     let why = match security_key(name, listeners) {
         // Without the prefix the controller refuses it, in Kafka's words.
         Some((Some(_), key)) if is_static(key) => Some(
-            "it cannot be changed dynamically; set it in the node's file and restart the node".to_owned(),
+            "it cannot be changed dynamically; set it in the configuration file and restart the node".to_owned(),
         ),
         _ => unread(name, listeners),
     };

@@ -41,7 +41,7 @@ impl ShareGroupsConfig {
             reader.wrong(
                 ASSIGNORS,
                 &assignors.join(","),
-                "there is simple; no Java classes are loaded",
+                "the only supported assignor is simple; custom Java classes are not supported",
             );
         }
         let times = [

@@ -33,7 +33,7 @@ impl StreamsGroupsConfig {
         let assignors = list("group.streams.assignors");
         let is_sticky = |name: &String| name == "sticky" || name.ends_with(".StickyTaskAssignor");
         if !assignors.iter().all(is_sticky) {
-            let expected = "there is sticky; no Java classes are loaded";
+            let expected = "the only supported assignor is sticky; custom Java classes are not supported";
             reader.wrong("group.streams.assignors", &assignors.join(","), expected);
         }
         let plugin = reader.text("group.streams.topology.description.plugin.class");

@@ -73,7 +73,7 @@ impl WebConfig {
                 reader.wrong(
                     key,
                     &text,
-                    "write it like http://localhost:8080 or https://0.0.0.0:8443",
+                    "expected a URL such as http://localhost:8080 or https://0.0.0.0:8443",
                 );
                 None
             })
@@ -128,26 +128,26 @@ impl NodeConfig {
         };
         let chosen = match &self.web.through {
             Some(name) => all().find(|it| it.endpoint.name == *name).ok_or_else(|| {
-                format!("{THROUGH} is {name}, which is no listener of this node for clients")
+                format!("{THROUGH} is {name}, which is not a client listener of this node")
             })?,
             // Where one wants a certificate, an open one beside it is hardly meant for everybody.
             None => all()
                 .find(|it| it.protocol.has_sasl())
                 .or_else(|| all().find(|it| wants_certificate(it)))
                 .or_else(|| all().next())
-                .ok_or("only a broker serves it; `gracchus console` does so beside any cluster")?,
+                .ok_or("it requires the broker role; use `gracchus console` to run the console separately")?,
         };
         let name = &chosen.endpoint.name;
         let mechanisms = self.sasl.listeners.get(name);
         if wants_certificate(chosen) {
             Err(format!(
-                "the listener {name} knows its clients by their certificates, and callers over HTTP have none that \
-                 this node could show for them; add a listener with SASL, or name another in {THROUGH}"
+                "listener {name} authenticates clients by certificate, which the node cannot do on \
+                 behalf of HTTP clients; add a SASL listener, or set {THROUGH} to another listener"
             ))
         } else if mechanisms.is_some_and(|all| all.iter().all(|it| it.name == "GSSAPI")) {
             Err(format!(
-                "the listener {name} takes neither passwords nor tokens; enable SCRAM-SHA-512 or OAUTHBEARER there, \
-                 or name another in {THROUGH}"
+                "listener {name} accepts neither passwords nor tokens; enable SCRAM-SHA-512 or \
+                 OAUTHBEARER on it, or set {THROUGH} to another listener"
             ))
         } else {
             Ok(chosen)
@@ -171,8 +171,8 @@ impl NodeConfig {
             };
             if !(is_loopback(&served.host) || self.web.is_insecure || served.has_tls && has_sign_in) {
                 wrong(
-                    "other machines reach it, so it needs https and a sign-in (a listener with SASL); serve it on \
-                     localhost, or set web.insecure=true where the network or a proxy sees to both",
+                    "a non-loopback address requires https and authentication (a SASL listener); listen \
+                     on localhost, or set web.insecure=true if the network or a proxy provides both",
                 );
             }
         }
@@ -214,7 +214,7 @@ mod tests {
         assert!(
             callers("SSL", "ftp://a:1", &[])
                 .unwrap_err()
-                .contains("write it like")
+                .contains("expected a URL such as")
         );
     }
 
@@ -225,7 +225,7 @@ mod tests {
             assert!(
                 callers("SSL", here, more)
                     .unwrap_err()
-                    .contains("by their certificates")
+                    .contains("authenticates clients by certificate")
             );
         }
         assert!(callers("SSL", here, &[required, (THROUGH, "plaintext")]).is_ok());

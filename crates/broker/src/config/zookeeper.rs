@@ -45,18 +45,18 @@ pub(super) fn read(reader: &Reader<'_>) -> Option<Settings> {
     let path = path.trim_end_matches('/');
     let is_name = |name: &str| !matches!(name, "" | "." | "..") && !name.chars().any(char::is_control);
     if !servers.iter().all(is_server) || !path.split('/').skip(1).all(is_name) {
-        let expected = "it must be servers as host:port with commas between, and one path at the end, as in \
-                        zk1:2181,zk2:2181/events";
+        let expected = "it must be a comma-separated list of host:port with an optional chroot path at \
+             the end, such as zk1:2181,zk2:2181/events";
         reader.wrong(CONNECT, &connect, expected);
     }
     if reader.flag(TLS) {
-        let expected = "this version speaks no TLS to ZooKeeper: have a tunnel on this machine do it, name that in \
-                        zookeeper.connect, and take this out";
+        let expected = "TLS to ZooKeeper is not supported; remove this key and point zookeeper.connect \
+             at a local TLS tunnel";
         reader.wrong(TLS, "true", expected);
     }
     let login = login(reader);
     if reader.flag(SET_ACL) && login.is_none() {
-        reader.wrong(SET_ACL, "true", format!("ACLs need a user: set {JAAS}"));
+        reader.wrong(SET_ACL, "true", format!("ZooKeeper ACLs require credentials; set {JAAS}"));
     }
     let session_timeout = Duration::from_millis(reader.number("zookeeper.session.timeout.ms"));
     let connection_timeout = reader.integer("zookeeper.connection.timeout.ms");
@@ -82,8 +82,8 @@ fn login(reader: &Reader<'_>) -> Option<(String, String)> {
     let option = |name| Some(entry.as_ref()?.option(name)?.to_owned());
     let login = option("username").zip(option("password"));
     if login.is_none() {
-        let expected = "it, or the section Client of the file of JAAS, must be one entry with a username and a password: \
-                        ZooKeeper is logged in to by DIGEST-MD5 only";
+        let expected = "this key, or the Client section of the JAAS file, must be one entry with a \
+             username and a password; only DIGEST-MD5 is supported for ZooKeeper";
         reader.wrong(JAAS, "", expected);
     }
     login
@@ -121,9 +121,9 @@ pub(super) fn check_listener(reader: &Reader<'_>, listeners: &Listeners, between
         bound.any(|it| it.endpoint.name == between_brokers && it.protocol != SecurityProtocol::Plaintext);
     let is_open = listeners.controller_protocol == SecurityProtocol::Plaintext;
     if implies_listener(reader.properties) && is_secured && is_open {
-        let expected = "brokers speak to each other securely, so name a listener for controllers and secure it too: \
-                        CONTROLLER here, CONTROLLER://:9093 among the `listeners`, and its protocol in \
-                        listener.security.protocol.map";
+        let expected = "the inter-broker listener is secured, so a secured controller listener is \
+             required: set this key to CONTROLLER, add CONTROLLER://:9093 to `listeners`, and set its \
+             protocol in listener.security.protocol.map";
         reader.missing(CONTROLLER_LISTENERS, expected);
     }
 }
@@ -165,15 +165,15 @@ mod tests {
         for (setting, words) in [
             (
                 ("listeners", "SASL_PLAINTEXT://:9092"),
-                "name a listener for controllers",
+                "controller listener is required",
             ),
-            (("zookeeper.ssl.client.enable", "true"), "no TLS"),
-            (("zookeeper.set.acl", "true"), "ACLs need a user"),
+            (("zookeeper.ssl.client.enable", "true"), "TLS to ZooKeeper is not supported"),
+            (("zookeeper.set.acl", "true"), "ACLs require credentials"),
             (
                 ("zookeeper.sasl.jaas.config", "a.Krb5LoginModule required;"),
                 "DIGEST-MD5",
             ),
-            (("zookeeper.connect", "a:2181/x,b:2181//x"), "one path"),
+            (("zookeeper.connect", "a:2181/x,b:2181//x"), "chroot path"),
         ] {
             let said = node(&[setting]).unwrap_err();
             assert!(said.contains(words), "{said}");

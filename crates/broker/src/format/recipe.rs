@@ -39,24 +39,25 @@ impl Recipe {
     pub fn words(self, file: &Path) -> String {
         const NEW: &str = "--cluster-id \"$(gracchus storage random-uuid)\"";
         const SAME: &str =
-            "with the same id on every node: `gracchus storage random-uuid` makes one, once for the cluster";
+            "with the same id on every node; generate it once per cluster with `gracchus storage \
+             random-uuid`";
         let command = |flags: &str| format!("`gracchus storage format {flags} --config {}`", file.display());
         match self {
             Recipe::Standalone => command(&format!("--standalone {NEW}")),
             Recipe::OnlyVoter => command(NEW),
             Recipe::ByItself => format!(
-                "`gracchus server {}`, which asks ZooKeeper for the cluster",
+                "`gracchus server {}`, which gets the cluster id from ZooKeeper",
                 file.display()
             ),
             Recipe::OneOfSeveral => format!("{} {SAME}", command("--cluster-id ID")),
             Recipe::Joining => format!(
-                "{} with the id of the cluster that it joins; only the first controller of a new cluster takes \
+                "{} with the id of the cluster to join; for the first controller of a new cluster, use \
                  --standalone instead",
                 command("--cluster-id ID --no-initial-controllers")
             ),
             Recipe::InitialController => format!(
-                "{} {SAME}; the list is the same on every controller too, and one that joins later takes \
-                 --no-initial-controllers instead",
+                "{} {SAME}; use the same list on every initial controller, and --no-initial-controllers \
+                 on a controller that joins later",
                 command("--cluster-id ID --initial-controllers NODE@HOST:PORT:DIRECTORY_ID,..")
             ),
         }

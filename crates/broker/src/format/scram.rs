@@ -40,7 +40,7 @@ pub(super) fn records(
     let mut records = Vec::new();
     for (argument, number) in arguments.iter().zip(1..) {
         let read = record(argument.expose(), random_salt()?);
-        let wrong = |what: String| FormatError::Option(format!("--add-scram number {number}: {what}"));
+        let wrong = |what: String| FormatError::Option(format!("--add-scram argument {number}: {what}"));
         records.push(read.map_err(wrong)?);
     }
     Ok(records)
@@ -83,7 +83,7 @@ fn record(argument: &str, random_salt: Vec<u8>) -> Result<MetadataRecord, String
         None => i32::try_from(ITERATIONS_MIN).unwrap_or_default(),
     };
     let out_of_range =
-        |error: ScramError| format!("{error}: from {ITERATIONS_MIN} to {ITERATIONS_MAX} are allowed");
+        |error: ScramError| format!("{error}: the valid range is {ITERATIONS_MIN} to {ITERATIONS_MAX}");
     let checked = checked_iterations(iterations).map_err(out_of_range)?;
     let (salt, salted) = match (settings.get("password"), decoded("salt")?) {
         (Some(password), salt) => {
@@ -126,7 +126,8 @@ fn parts(argument: &str) -> Result<(ScramMechanism, BTreeMap<&str, &str>), Strin
         let Some((key, value)) = item.trim().split_once('=').filter(|(key, _)| KEYS.contains(key)) else {
             let keys = KEYS.join("=, ");
             return Err(format!(
-                "Unknown SCRAM configurations: each begins with one of {keys}=, and none has a comma"
+                "Unknown SCRAM configurations: each must start with one of {keys}=, and values cannot \
+                 contain commas"
             ));
         };
         let unquoted = value.strip_prefix('"').and_then(|value| value.strip_suffix('"'));

@@ -52,7 +52,7 @@ impl Shared {
         let text = |key: &str| {
             let lacking = || {
                 format!(
-                    "{} has no {key}: copy the folder of the first node again",
+                    "{} is missing {key}; copy the secrets directory from the first node again",
                     path.display()
                 )
             };
@@ -84,7 +84,7 @@ impl Shared {
             ("admin.credential", self.admin_credential.expose()),
         ];
         properties(
-            "What `gracchus storage format --secure` needs for every node of this cluster.",
+            "Cluster secrets. `gracchus storage format --secure` needs this file on every node.",
             &settings,
         )
     }
@@ -128,8 +128,8 @@ impl NewSecrets {
         ];
         if let Some((name, _)) = files.iter().find(|(name, _)| folder.join(name).exists()) {
             return Err(FormatError::Option(format!(
-                "{} has {name} but no {CLUSTER_FILE}: copy all of it, or remove it if a format was cut short, or name \
-                 another folder with --secrets",
+                "{} contains {name} but no {CLUSTER_FILE}; copy the whole directory, remove it if \
+                 formatting was interrupted, or specify another directory with --secrets",
                 folder.display()
             )));
         }
@@ -155,7 +155,8 @@ impl NewSecrets {
             ("ssl.truststore.certificates", self.authority_pem.as_str()),
         ];
         properties(
-            "Who has this file may do everything. For --command-config, of gracchus and of Kafka's tools.",
+            "Super user credentials; keep this file private. Pass it as --command-config to gracchus or \
+             Kafka's tools.",
             &settings,
         )
     }

@@ -114,8 +114,10 @@ fn check_new(
     match content.and_then(|it| MetaProperties::parse(&it).ok()) {
         Some(own) if found.is_none_or(|it| it.cluster_id != own.cluster_id) => {
             Err(FormatError::Option(format!(
-                "--secure is for new nodes: {} is formatted already, and {} has no secrets of its cluster; nothing was changed. \
-             See docs/operations/configuring.md#securing-a-cluster-in-use, or name the cluster's secrets with --secrets",
+                "--secure is for new nodes: {} is already formatted, and {} has no secrets for its \
+                 cluster; nothing was changed. See \
+                 docs/operations/configuring.md#securing-a-cluster-in-use, or specify the cluster's \
+                 secrets with --secrets",
                 dir.display(),
                 folder.display()
             )))
@@ -132,8 +134,8 @@ fn cluster_id(options: &FormatOptions, found: Option<&Shared>, folder: &Path) ->
             Ok(shared.cluster_id.clone())
         }
         (given, Some(shared)) => Err(FormatError::Option(format!(
-            "{} has the secrets of the cluster {}, not of {given}: leave --cluster-id out, or name another folder with \
-             --secrets",
+            "{} contains the secrets of cluster {}, not {given}; omit --cluster-id, or specify another \
+             directory with --secrets",
             folder.display(),
             shared.cluster_id
         ))),
@@ -169,8 +171,9 @@ fn check_hosts(shared: &Shared, hosts: &BTreeSet<String>, folder: &Path) -> Resu
         return Ok(());
     };
     Err(FormatError::Option(format!(
-        "the certificate in {} is for {}, and not for {host}: name one of those in advertised.listeners, or, while no node \
-         has started, remove the folder and the data and format the first node with --host {host}",
+        "the certificate in {} is valid for {}, not for {host}; use one of those hosts in \
+         advertised.listeners or, if no node has started yet, remove the secrets and log directories and \
+         format the first node with --host {host}",
         folder.display(),
         shared.hosts.join(", ")
     )))
@@ -187,8 +190,8 @@ fn check_first(config: &NodeConfig, quorum: &Quorum, folder: &Path) -> Result<()
     if first != Some(config.node_id.0) {
         let maker = first.map_or_else(|| "the first controller".to_owned(), |id| format!("node {id}"));
         return Err(FormatError::Option(format!(
-            "there are no secrets in {folder}: {maker} makes them when it is formatted with --secure; copy its folder \
-             there, or name the copy with --secrets"
+            "no secrets found in {folder}: they are created when {maker} is formatted with --secure; \
+             copy its secrets directory to that path, or specify the copy with --secrets"
         )));
     }
     Ok(())
@@ -205,7 +208,7 @@ fn changed(given: &Given, changes: &Changes) -> Result<NodeConfig, FormatError> 
     }
     NodeConfig::from_properties(given.properties()).map_err(|mistakes| {
         FormatError::Option(format!(
-            "--secure would leave settings that describe no node:\n{mistakes}"
+            "--secure would produce an invalid configuration:\n{mistakes}"
         ))
     })
 }

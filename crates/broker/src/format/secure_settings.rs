@@ -39,15 +39,16 @@ pub(super) fn changes(given: &Given, config: &NodeConfig, folder: &Path) -> Resu
         .filter(|key| is_of_tls_or_sasl(key));
     if let Some(key) = own.find(|key| !changes.get(key).is_some_and(|value| is_as_wanted(key, value))) {
         return Err(FormatError::Option(format!(
-            "{key} is set, and --secure chooses all of TLS and SASL itself: take those settings out, or keep them and \
-             format with --add-scram instead"
+            "{key} is set, but --secure generates the whole TLS and SASL configuration; remove those \
+             keys, or keep them and format with --add-scram instead"
         )));
     }
     changes.retain(|key, value| !is_as_wanted(key, value));
     for key in changes.keys() {
         if let Some(origin @ (Origin::Variable(_) | Origin::Flag(_))) = given.origin(key) {
             let text =
-                format!("{origin} would come before the {key} that --secure writes: put it into the file");
+                format!("{origin} would override the {key} that --secure writes; move it into the \
+                     configuration file");
             return Err(FormatError::Option(text));
         }
     }
@@ -209,8 +210,8 @@ fn for_brokers(config: &NodeConfig, of_clients: &str) -> Result<Endpoint, Format
     let added = bound().find(|it| it.name == of_clients).and_then(beside);
     added.filter(|_| bound().all(|it| it.name != BROKERS)).ok_or_else(|| {
         FormatError::Option(format!(
-            "no listener {BROKERS} can be added for the other brokers: advertise one of your own beside {of_clients}, and \
-             name it in inter.broker.listener.name"
+            "cannot add the inter-broker listener {BROKERS}; advertise a listener in addition to \
+             {of_clients}, and set inter.broker.listener.name to it"
         ))
     })
 }

@@ -128,7 +128,7 @@ fn partitions_of_nobody_do_not_become_this_nodes() {
     std::fs::write(path.join("orders-0/00000000000000000000.log"), b"x").unwrap();
     let text = refusal(&config(&[&path], &[]), &standalone());
     assert!(
-        text.contains("holds the partition orders-0 but no meta.properties"),
+        text.contains("contains partition orders-0 but no meta.properties"),
         "{text}"
     );
     assert!(!path.join("meta.properties").exists());

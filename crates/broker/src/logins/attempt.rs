@@ -110,14 +110,14 @@ impl Attempt {
         // A renewal has no deadline: it must not go by users that were taken out since its handshake.
         let current = self.node.logins.offered(listener, &self.offered.config.name);
         if !current.is_some_and(|(offered, _)| Arc::ptr_eq(&offered, &self.offered)) {
-            return self.turn_away("the settings of its mechanism have changed meanwhile");
+            return self.turn_away("the mechanism was reconfigured during authentication");
         }
         self.may_guess = self.node.logins.failures.admits(listener, address, steady_ms());
         // Who has a session does not lose it to the guesses of a neighbour.
         self.is_owed = self.before.is_some() || self.may_guess;
         if !self.is_owed {
             return self.turn_away(
-                "too many logins of its address have failed; see sasl.server.max.failure.rate.per.ip",
+                "too many failed authentications from this address (sasl.server.max.failure.rate.per.ip)",
             );
         }
         let exchange = self.exchange.take();
@@ -194,7 +194,7 @@ impl Attempt {
             &self.node,
             &self.connection,
             &self.offered.config.name,
-            &refusal.reason,
+            &refusal,
             self.before.as_ref(),
         );
         // A renewal is told when the password of another is right: that must be no way round the rate.
@@ -207,7 +207,8 @@ impl Attempt {
     /// The audit log is not told: nothing bounds how often this happens.
     fn turn_away(&self, reason: &str) -> Step {
         self.count(LoginEvent::TurnedAway);
-        warn(&self.node, &self.connection, &self.offered.config.name, reason);
+        let mechanism = &self.offered.config.name;
+        warn(&self.node, &self.connection, mechanism, None, reason);
         Step::TurnedAway
     }
 }
@@ -235,7 +236,8 @@ pub(crate) fn not_offered(
     if failures.admits(&connection.listener.name, address, steady_ms()) {
         failures.charge(&connection.listener.name, address, steady_ms());
         let name: String = mechanism.chars().take(NAME_LETTERS_MAX).collect();
-        failed(node, connection, &name, "a mechanism that is not enabled", before);
+        let refusal = Refusal::openly("the SASL mechanism is not enabled on this listener");
+        failed(node, connection, &name, &refusal, before);
     } else {
         node.metrics
             .logins
@@ -244,16 +246,23 @@ pub(crate) fn not_offered(
 }
 
 /// A login was refused, of a connection that may have had a session: counts it, and tells both logs.
-fn failed(node: &Node, connection: &ConnectionInfo, mechanism: &str, reason: &str, before: Option<&Session>) {
+fn failed(
+    node: &Node,
+    connection: &ConnectionInfo,
+    mechanism: &str,
+    refusal: &Refusal,
+    before: Option<&Session>,
+) {
+    let reason = &refusal.reason;
     let event = before.map_or(LoginEvent::Failed, |_| LoginEvent::NotRenewed);
     node.metrics.logins.count(&connection.listener.name, event);
     node.audit.authentication_failed(connection, mechanism, reason);
-    warn(node, connection, mechanism, reason);
+    warn(node, connection, mechanism, refusal.user.as_deref(), reason);
 }
 
-fn warn(node: &Node, connection: &ConnectionInfo, mechanism: &str, reason: &str) {
+fn warn(node: &Node, connection: &ConnectionInfo, mechanism: &str, user: Option<&str>, reason: &str) {
     if let Some(left_out) = node.logins.log.permit() {
         let (peer, listener) = (connection.peer, &connection.listener.name);
-        tracing::warn!(%peer, %listener, ?mechanism, left_out, "authentication failed: {reason}");
+        tracing::warn!(%peer, %listener, ?mechanism, user, reason, left_out, "authentication failed");
     }
 }

@@ -37,7 +37,7 @@ impl Mechanism {
             PLAIN => Ok(Mechanism::Plain(Arc::new(PlainUsers::of(&config.entries)))),
             name => ScramMechanism::from_name(name)
                 .map(Mechanism::Scram)
-                .ok_or_else(|| "it is not served; take it out of sasl.enabled.mechanisms".to_owned()),
+                .ok_or_else(|| "unsupported mechanism; remove it from sasl.enabled.mechanisms".to_owned()),
         }
     }
 
@@ -50,7 +50,7 @@ impl Mechanism {
             Mechanism::Scram(mechanism) => {
                 let mut random = [0; 24];
                 getrandom::fill(&mut random)
-                    .map_err(|error| format!("the system gives no random numbers: {error}"))?;
+                    .map_err(|error| format!("cannot get random bytes from the operating system: {error}"))?;
                 Box::new(ScramServer::new(
                     *mechanism,
                     Known(node.clone()),

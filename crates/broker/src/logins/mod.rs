@@ -56,7 +56,7 @@ impl Offers {
         for (name, offer) in names.filter_map(|name| offers.0.get_key_value(name)) {
             for offered in &offer.mechanisms {
                 if let Err(problem) = offered.open() {
-                    problems.push(format!("{} of listener {name}: {problem}", offered.config.name));
+                    problems.push(format!("{} on listener {name}: {problem}", offered.config.name));
                 }
             }
         }

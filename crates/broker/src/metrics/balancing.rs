@@ -52,28 +52,28 @@ pub(super) fn write(page: &mut Page, node: &Node) {
         .and_then(|broker| broker.replicas.sync_time_us());
     page.gauge(
         "gracchus_balancer_active",
-        "1 on the broker that balances the cluster.",
+        "1 on the broker that runs the balancer, 0 on the others.",
         u64::from(!counts.state().is_empty()),
     );
     page.counter(
         "gracchus_balancer_steps_total",
-        "Moves, changes of leaders and cancellations that the balancer has begun.",
+        "Reassignments, leader changes and cancellations started by the balancer.",
         &counts.steps,
     );
     page.counter(
         "gracchus_balancer_bytes_total",
-        "The sizes of the replicas that it has begun to move.",
+        "Total size in bytes of the replicas that the balancer started to move.",
         &counts.bytes,
     );
     page.gauge(
         "gracchus_balancer_moves",
-        "Its moves between brokers that are running.",
+        "Balancer reassignments between brokers that are in progress.",
         counts.moves.load(Ordering::Relaxed),
     );
     page.gauge(
         "gracchus_balancer_blocked_replicas",
-        "Replicas that cannot leave a broker that is drained: the log says why.",
+        "Replicas that cannot be moved off a draining broker. See the log for the cause.",
         counts.blocked.load(Ordering::Relaxed),
     );
-    page.gauge("gracchus_balancer_sync_microseconds", "What a sync has lately taken in the slowest log directory of this broker; 0 where there were too few.", sync_time.unwrap_or(0));
+    page.gauge("gracchus_balancer_sync_microseconds", "Recent fsync latency of this broker's slowest log directory; 0 if there are too few samples.", sync_time.unwrap_or(0));
 }

@@ -20,7 +20,7 @@ pub(super) async fn write(page: &mut Page, node: &Arc<Node>) {
         );
         page.counter(
             "kafka_controller_controllerstats_uncleanleaderelections_total",
-            "Partitions that this controller gave a leader who may lack acknowledged records.",
+            "Unclean leader elections by this controller. Each may have lost acknowledged records.",
             &node.metrics.unclean_elections,
         );
         write_image(page, &node.metadata.image(), is_active);
@@ -44,32 +44,32 @@ fn write_image(page: &mut Page, image: &Image, is_active: bool) {
     };
     page.gauge(
         "kafka_controller_kafkacontroller_globaltopiccount",
-        "Topics of the cluster.",
+        "Topics in the cluster.",
         if is_active { image.topics.len() } else { 0 },
     );
     page.gauge(
         "kafka_controller_kafkacontroller_globalpartitioncount",
-        "Partitions of the cluster.",
+        "Partitions in the cluster.",
         partitions,
     );
     page.gauge(
         "kafka_controller_kafkacontroller_offlinepartitionscount",
-        "Partitions without a leader: nobody can write or read them.",
+        "Partitions without a leader, which cannot be written or read.",
         offline,
     );
     page.gauge(
         "kafka_controller_kafkacontroller_preferredreplicaimbalancecount",
-        "Partitions that another replica leads than the preferred one.",
+        "Partitions whose leader is not the preferred replica.",
         not_preferred,
     );
     page.gauge(
         "kafka_controller_kafkacontroller_activebrokercount",
-        "Brokers that serve.",
+        "Registered brokers that are not fenced.",
         brokers(false),
     );
     page.gauge(
         "kafka_controller_kafkacontroller_fencedbrokercount",
-        "Brokers that are registered and do not serve.",
+        "Registered brokers that are fenced.",
         brokers(true),
     );
 }
@@ -77,8 +77,8 @@ fn write_image(page: &mut Page, image: &Image, is_active: bool) {
 fn write_brokers(page: &mut Page, node: &Node) {
     let image = node.metadata.image();
     let serving = image.cluster.brokers().filter(|broker| !broker.fenced);
-    page.gauge("kafka_brokers", "Brokers that serve.", serving.count());
-    let mut info = page.gauges("kafka_broker_info", "Brokers and where they listen.");
+    page.gauge("kafka_brokers", "Registered brokers that are not fenced.", serving.count());
+    let mut info = page.gauges("kafka_broker_info", "Brokers and their addresses.");
     for broker in image.cluster.brokers() {
         let address = broker.endpoint(&node.config.inter_broker_listener);
         let address = address.map_or_else(String::new, |it| format!("{}:{}", it.host, it.port));
@@ -113,27 +113,27 @@ async fn write_quorum(page: &mut Page, node: &Arc<Node>) {
     };
     page.gauges(
         "kafka_server_raftmetrics_current_state",
-        "What this node is to the quorum of the metadata.",
+        "The state of this node in the metadata quorum.",
     )
     .add(&[("current_state", state)], 1);
     page.gauge(
         "kafka_server_raftmetrics_current_leader",
-        "The id of the active controller; -1 while there is none.",
+        "The id of the active controller; -1 if there is none.",
         i64::from(leader.0),
     );
     page.gauge(
         "kafka_server_raftmetrics_current_epoch",
-        "The epoch of the quorum: each election begins one.",
+        "The current quorum epoch, which increases with each election.",
         i64::from(epoch.0),
     );
     page.gauge(
         "kafka_server_raftmetrics_high_watermark",
-        "The offset up to which the metadata log is committed, as this node knows it.",
+        "The high watermark of the metadata log on this node.",
         high_watermark.0,
     );
     page.gauge(
         "kafka_server_raftmetrics_log_end_offset",
-        "The end offset of this node's metadata log.",
+        "The log end offset of the metadata log on this node.",
         log_end.0,
     );
     page.gauge(
@@ -151,17 +151,17 @@ fn voter_gauges(raft: &Raft) -> [(&'static str, &'static str, usize); 3] {
     [
         (
             "kafka_server_raftmetrics_number_of_voters",
-            "Controllers that vote, as this node knows it.",
+            "Voters in the metadata quorum, as known to this node.",
             raft.voters().latest().0.len(),
         ),
         (
             "kafka_server_raftmetrics_number_of_observers",
-            "Nodes that follow the metadata log and do not vote; 0 but on the leader.",
+            "Observers of the metadata quorum; 0 except on the leader.",
             raft.progress().map_or(0, |(_, observers)| observers.len()),
         ),
         (
             "kafka_server_raftmetrics_uncommitted_voter_change",
-            "1 while a change of the voters is not known to be committed.",
+            "1 while a voter change is not known to be committed.",
             usize::from(open.is_some()),
         ),
     ]

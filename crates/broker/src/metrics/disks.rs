@@ -7,12 +7,12 @@ pub(super) fn write(page: &mut Page, replicas: &Replicas) {
     let states = replicas.dir_states();
     page.gauge(
         "kafka_log_logmanager_offlinelogdirectorycount",
-        "Log directories that are out of use: `gracchus cluster health` says why, and what is being done.",
+        "Offline log directories. `gracchus cluster health` shows the cause and the recovery status.",
         states.iter().filter(|state| state.trouble.is_some()).count(),
     );
     let mut offline = page.gauges(
         "kafka_log_logmanager_logdirectoryoffline",
-        "1 where a log directory is out of use.",
+        "1 if the log directory is offline.",
     );
     for state in &states {
         let path = state.path.display().to_string();
@@ -23,7 +23,7 @@ pub(super) fn write(page: &mut Page, replicas: &Replicas) {
     }
     let mut returns = page.counters(
         "gracchus_log_directory_returns_total",
-        "How often a log directory was taken into use again: one that does so often is dying.",
+        "Times that the log directory came back online. A rising count indicates a failing disk.",
     );
     for state in &states {
         let path = state.path.display().to_string();
@@ -31,7 +31,7 @@ pub(super) fn write(page: &mut Page, replicas: &Replicas) {
     }
     page.gauge(
         "kafka_log_logmanager_cordonedlogdirectorycount",
-        "Log directories that take no new replicas.",
+        "Cordoned log directories, which receive no new replicas.",
         replicas.cordoned_dirs().len(),
     );
 }

@@ -31,7 +31,7 @@ pub(super) async fn write(page: &mut Page, node: &Arc<Node>, mut ends: Ends) {
     find_ends(node, &groups, &mut ends).await;
     let mut members = page.gauges(
         "kafka_consumergroup_members",
-        "Members of a group, from its coordinator.",
+        "Members of the group, reported by its coordinator.",
     );
     for group in &groups {
         members.add(&[("consumergroup", &group.group)], group.members);
@@ -44,11 +44,11 @@ pub(super) async fn write(page: &mut Page, node: &Arc<Node>, mut ends: Ends) {
         [
             (
                 "kafka_consumergroup_current_offset",
-                "The offset that a group committed.",
+                "The group's committed offset for the partition.",
             ),
             (
                 "kafka_consumergroup_current_offset_sum",
-                "The same, of all partitions of a topic.",
+                "The sum of the group's committed offsets over all partitions of the topic.",
             ),
         ],
         |_, offset| Some(offset),
@@ -59,11 +59,11 @@ pub(super) async fn write(page: &mut Page, node: &Arc<Node>, mut ends: Ends) {
         [
             (
                 "kafka_consumergroup_lag",
-                "Records that a group has still to read.",
+                "The group's lag in the partition, in records.",
             ),
             (
                 "kafka_consumergroup_lag_sum",
-                "The same, of all partitions of a topic.",
+                "The group's lag summed over all partitions of the topic.",
             ),
         ],
         lag,

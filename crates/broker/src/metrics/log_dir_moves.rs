@@ -29,22 +29,22 @@ impl LogDirMoves {
 pub(super) fn write(page: &mut Page, counts: &LogDirMoves) {
     page.gauge(
         "gracchus_log_dir_moves",
-        "Replicas that are being copied to another log directory, or wait for it.",
+        "Replica moves between log directories that are in progress or queued.",
         counts.pending.load(Ordering::Relaxed),
     );
     page.counter(
         "gracchus_log_dir_moves_copied_bytes_total",
-        "Bytes that were copied between log directories.",
+        "Bytes copied between log directories.",
         &counts.copied_bytes,
     );
     page.counter(
         "gracchus_log_dir_moves_completed_total",
-        "Replicas that have arrived in another log directory.",
+        "Completed replica moves between log directories.",
         &counts.completed,
     );
     page.counter(
         "gracchus_log_dir_moves_failed_total",
-        "Moves that a disk, or want of room, has ended: the log says what to do.",
+        "Replica moves that failed because of a disk error or lack of space. See the log for details.",
         &counts.failed,
     );
 }

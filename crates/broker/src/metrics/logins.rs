@@ -27,32 +27,32 @@ const FAMILIES: [(LoginEvent, &str, &str); 6] = [
     (
         LoginEvent::Succeeded,
         "kafka_server_socket_server_metrics_successful_authentication_total",
-        "Connections that logged in.",
+        "Connections that authenticated successfully.",
     ),
     (
         LoginEvent::Failed,
         "kafka_server_socket_server_metrics_failed_authentication_total",
-        "Connections whose authentication was refused.",
+        "Connections that failed authentication.",
     ),
     (
         LoginEvent::Renewed,
         "kafka_server_socket_server_metrics_successful_reauthentication_total",
-        "Sessions that were renewed.",
+        "Successful re-authentications.",
     ),
     (
         LoginEvent::NotRenewed,
         "kafka_server_socket_server_metrics_failed_reauthentication_total",
-        "Renewals of sessions that were refused.",
+        "Failed re-authentications.",
     ),
     (
         LoginEvent::Expired,
         "kafka_server_socket_server_metrics_expired_connections_killed_count",
-        "Connections that were closed for a request after the end of their session.",
+        "Connections closed for sending a request after their session expired.",
     ),
     (
         LoginEvent::TurnedAway,
         "gracchus_logins_turned_away_total",
-        "Logins that were not looked at, mostly because too many of their address had failed.",
+        "Authentication attempts dropped unchecked, usually after too many failures from one address.",
     ),
 ];
 

@@ -122,7 +122,7 @@ fn write_connections(page: &mut Page, metrics: &Metrics) {
     }
     page.counter(
         "gracchus_quota_throttle_time_ms_total",
-        "Milliseconds that clients were made to wait for their quotas of bytes and time.",
+        "Total time that clients were throttled by byte-rate and request quotas, in milliseconds.",
         &metrics.throttled_ms,
     );
 }
@@ -131,17 +131,17 @@ fn write_audit(page: &mut Page, node: &Node) {
     let counts = &node.audit.counts;
     page.counter(
         "gracchus_authorization_refusals_total",
-        "Operations that clients asked for and no ACL allows.",
+        "Operations denied by the authorizer.",
         &counts.refusals,
     );
     page.counter(
         "gracchus_authentication_failures_total",
-        "Logins and handshakes that failed.",
+        "Failed SASL authentications. For TLS, see gracchus_tls_handshakes_total.",
         &counts.failed_authentications,
     );
     page.counter(
         "gracchus_audit_lines_dropped_total",
-        "Lines that the audit log lacks, since its disk was too slow or failed.",
+        "Audit log lines dropped because of the rate limit or a slow or failed disk.",
         &counts.dropped,
     );
 }
@@ -150,7 +150,7 @@ fn write_tls(page: &mut Page, node: &Node) {
     let listeners = node.secured.all();
     let mut ends = page.gauges(
         "gracchus_tls_certificate_expiry_timestamp_seconds",
-        "When the certificate that a listener shows expires.",
+        "The expiry time of the listener's certificate, in seconds since the Unix epoch.",
     );
     for (listener, tls) in &listeners {
         ends.add(
@@ -163,7 +163,7 @@ fn write_tls(page: &mut Page, node: &Node) {
     }
     let mut handshakes = page.counters(
         "gracchus_tls_handshakes_total",
-        "Handshakes of TLS on all listeners.",
+        "TLS handshakes on all listeners.",
     );
     let counts = &node.secured.handshakes;
     for (outcome, count) in [
@@ -181,12 +181,12 @@ fn write_telemetry(page: &mut Page, node: &Node) {
     };
     page.gauge(
         "gracchus_client_metrics_instances",
-        "Clients that have lately asked for their subscription or pushed.",
+        "Client instances that recently requested a telemetry subscription or pushed metrics.",
         node.telemetry.instance_count(),
     );
     let mut pushes = page.counters(
         "gracchus_client_metrics_pushes_total",
-        "Pushes of clients that were forwarded to the collector, or dropped.",
+        "Client metrics pushes that were forwarded to the collector or dropped.",
     );
     for (outcome, count) in [("forwarded", &outbox.forwarded), ("dropped", &outbox.dropped)] {
         pushes.add(&[("outcome", outcome)], count.load(Ordering::Relaxed));
@@ -212,10 +212,10 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
     if node.broker.get().is_some() {
         page.gauge(
             "kafka_log_logcleanermanager_uncleanable_partitions_count",
-            "Partitions whose compaction has failed and is not tried again: the log says why.",
+            "Partitions whose compaction failed and is not retried. See the log for the cause.",
             node.replicas().uncleanable(),
         );
-        page.counter("gracchus_hanging_transactions_aborted_total", "Transactions that no coordinator would have ended, and that this broker aborted in a partition it leads.", &node.metrics.hanging_transactions_aborted);
+        page.counter("gracchus_hanging_transactions_aborted_total", "Hanging transactions that this broker aborted in partitions that it leads.", &node.metrics.hanging_transactions_aborted);
         disks::write(&mut page, node.replicas());
         scrubbing::write(&mut page, &node.metrics.scrubbing);
         balancing::write(&mut page, node);
@@ -227,7 +227,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
     }
     page.gauge(
         "gracchus_metrics_samples_left_out",
-        "Samples that this page lacks, since their families are too large.",
+        "Samples omitted from this response because their metric families exceed the size limit.",
         page.left_out(),
     );
     page.finish()

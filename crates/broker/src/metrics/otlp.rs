@@ -24,11 +24,11 @@ const PROTOBUF: &str = "application/x-protobuf";
 /// Why a collector has not taken something.
 #[derive(Debug, thiserror::Error)]
 enum SendError {
-    #[error("the sending thread failed: {0}")]
+    #[error("the sender thread failed: {0}")]
     Thread(#[from] std::io::Error),
     #[error(transparent)]
     Http(#[from] http_client::Error),
-    #[error("it answers with status {0}")]
+    #[error("HTTP status {0}")]
     Refused(u16),
 }
 
@@ -42,7 +42,7 @@ struct Collector {
 pub(crate) async fn push(config: CollectorConfig, node: Weak<Node>) {
     let client = match node.upgrade().and_then(|node| node.config.collector_client()) {
         Some(Ok(client)) => client,
-        Some(Err(error)) => return tracing::error!("metrics are not pushed: {error}"),
+        Some(Err(error)) => return tracing::error!("OTLP metrics export is disabled: {error}"),
         None => return,
     };
     let collector = Arc::new(Collector {
@@ -64,10 +64,10 @@ pub(crate) async fn push(config: CollectorConfig, node: Weak<Node>) {
         drop(node);
         match send(&collector, JSON, text.into()).await {
             Ok(()) if is_heard => {}
-            Ok(()) => tracing::info!("the collector at {} takes metrics again", collector.address),
+            Ok(()) => tracing::info!("OTLP metrics export to {} recovered", collector.address),
             // Told once, not each minute.
             Err(error) if is_heard => {
-                tracing::warn!("the collector at {} takes no metrics: {error}", collector.address);
+                tracing::warn!("OTLP metrics export to {} failed: {error}", collector.address);
                 is_heard = false;
                 continue;
             }
@@ -89,7 +89,7 @@ async fn forward(collector: Arc<Collector>, outbox: Arc<Outbox>) {
             let address = &collector.address;
             tracing::warn!(
                 left_out,
-                "metrics of clients are dropped, the collector at {address} fails: {error}"
+                "dropping client metrics: OTLP export to {address} failed: {error}"
             );
         }
     };

@@ -82,7 +82,7 @@ fn write_counts(page: &mut Page, node: &Node, seen: &[Seen]) {
     };
     page.gauge(
         "kafka_server_replicamanager_partitioncount",
-        "Partitions here.",
+        "Partitions with a replica on this broker.",
         seen.len() as u64,
     );
     page.gauge(
@@ -92,32 +92,32 @@ fn write_counts(page: &mut Page, node: &Node, seen: &[Seen]) {
     );
     page.gauge(
         "kafka_server_replicamanager_offlinereplicacount",
-        "Partitions here that cannot be used: see the log for why.",
+        "Offline replicas on this broker. See the log for the cause.",
         count(|seen| seen.figures.is_none()),
     );
     page.gauge(
         "kafka_server_replicamanager_underreplicatedpartitions",
-        "Partitions led here with replicas that are not in sync.",
+        "Under-replicated partitions led by this broker.",
         count(lacks),
     );
     page.gauge(
         "kafka_server_replicamanager_underminisrpartitioncount",
-        "Partitions led here that refuse acks=all: fewer are in sync than min.insync.replicas.",
+        "Partitions led by this broker whose ISR is below min.insync.replicas; they reject acks=all.",
         count(|seen| seen.spare().is_some_and(|spare| spare < 0)),
     );
     page.gauge(
         "kafka_server_replicamanager_atminisrpartitioncount",
-        "Partitions led here that would refuse acks=all without one more replica.",
+        "Partitions led by this broker whose ISR size equals min.insync.replicas.",
         count(|seen| seen.spare() == Some(0)),
     );
     page.counter(
         "kafka_server_replicamanager_isrshrinks_total",
-        "In-sync sets that this broker had made smaller.",
+        "ISR shrinks in partitions led by this broker.",
         &node.metrics.in_sync_shrinks,
     );
     page.counter(
         "kafka_server_replicamanager_isrexpands_total",
-        "In-sync sets that this broker had made larger.",
+        "ISR expansions in partitions led by this broker.",
         &node.metrics.in_sync_expands,
     );
 }
@@ -134,17 +134,17 @@ fn write_traffic(page: &mut Page, seen: &[Seen]) {
     let families = [
         (
             "kafka_server_brokertopicmetrics_messagesin_total",
-            "Records that clients produced.",
+            "Records produced by clients.",
             Flow::RecordsIn,
         ),
         (
             "kafka_server_brokertopicmetrics_bytesin_total",
-            "Bytes that clients produced.",
+            "Bytes produced by clients.",
             Flow::BytesIn,
         ),
         (
             "kafka_server_brokertopicmetrics_bytesout_total",
-            "Bytes that consumers fetched.",
+            "Bytes fetched by consumers.",
             Flow::BytesOut,
         ),
         (
@@ -154,27 +154,27 @@ fn write_traffic(page: &mut Page, seen: &[Seen]) {
         ),
         (
             "kafka_server_brokertopicmetrics_replicationbytesout_total",
-            "Bytes that followers fetched.",
+            "Bytes fetched by followers.",
             Flow::ReplicatedBytesOut,
         ),
         (
             "kafka_server_brokertopicmetrics_totalproducerequests_total",
-            "Produces, one for each partition of a request.",
+            "Produce requests, counted once per partition.",
             Flow::Produces,
         ),
         (
             "kafka_server_brokertopicmetrics_failedproducerequests_total",
-            "Those of them that were refused.",
+            "Failed produce requests, counted once per partition.",
             Flow::FailedProduces,
         ),
         (
             "kafka_server_brokertopicmetrics_totalfetchrequests_total",
-            "Reads of consumers, one for each partition.",
+            "Consumer fetch requests, counted once per partition.",
             Flow::Fetches,
         ),
         (
             "kafka_server_brokertopicmetrics_failedfetchrequests_total",
-            "Those of them that were refused.",
+            "Failed consumer fetch requests, counted once per partition.",
             Flow::FailedFetches,
         ),
     ];
@@ -189,20 +189,20 @@ fn write_traffic(page: &mut Page, seen: &[Seen]) {
 fn write_logs(page: &mut Page, seen: &[Seen]) {
     type Read = fn(&Figures) -> i64;
     let families: [(&'static str, &str, Read); 4] = [
-        ("kafka_log_log_size", "Bytes of a log.", |it| {
+        ("kafka_log_log_size", "Size of the log in bytes.", |it| {
             i64::try_from(it.bytes).unwrap_or(i64::MAX)
         }),
-        ("kafka_log_log_numlogsegments", "Segments of a log.", |it| {
+        ("kafka_log_log_numlogsegments", "Segments in the log.", |it| {
             it.segments as i64
         }),
         (
             "kafka_log_log_logstartoffset",
-            "The first offset of a log.",
+            "The log start offset.",
             |it| it.log_start_offset.0,
         ),
         (
             "kafka_log_log_logendoffset",
-            "The offset that the next record of a log gets.",
+            "The log end offset.",
             |it| it.log_end_offset.0,
         ),
     ];
@@ -221,32 +221,32 @@ fn write_in_sync(page: &mut Page, seen: &[Seen]) {
     let families: [(&'static str, &str, Read); 9] = [
         (
             "kafka_cluster_partition_replicascount",
-            "Replicas of a partition, from its leader.",
+            "Replicas of the partition, reported by its leader.",
             |seen| Some(seen.led()?.replicas.len() as i64),
         ),
         (
             "kafka_cluster_partition_insyncreplicascount",
-            "Those of them in sync.",
+            "In-sync replicas of the partition, reported by its leader.",
             |seen| Some(seen.led()?.isr.len() as i64),
         ),
         (
             "kafka_cluster_partition_underminisr",
-            "1 where fewer are in sync than min.insync.replicas.",
+            "1 if the ISR is smaller than min.insync.replicas.",
             |seen| Some(i64::from(seen.spare()? < 0)),
         ),
         (
             "kafka_cluster_partition_atminisr",
-            "1 where just min.insync.replicas are in sync.",
+            "1 if the ISR size equals min.insync.replicas.",
             |seen| Some(i64::from(seen.spare()? == 0)),
         ),
         (
             "kafka_topic_partition_leader",
-            "The id of the leader of a partition, from that leader.",
+            "The broker id of the partition's leader, reported by that leader.",
             |seen| Some(i64::from(seen.led()?.leader?.0)),
         ),
         (
             "kafka_topic_partition_leader_is_preferred",
-            "1 where the preferred replica leads.",
+            "1 if the leader is the preferred replica.",
             |seen| {
                 let known = seen.led()?;
                 Some(i64::from(known.leader == known.replicas.first().copied()))
@@ -254,17 +254,17 @@ fn write_in_sync(page: &mut Page, seen: &[Seen]) {
         ),
         (
             "kafka_topic_partition_replicas",
-            "Replicas of a partition.",
+            "Replicas of the partition.",
             |seen| Some(seen.led()?.replicas.len() as i64),
         ),
         (
             "kafka_topic_partition_in_sync_replica",
-            "Replicas in sync.",
+            "In-sync replicas of the partition.",
             |seen| Some(seen.led()?.isr.len() as i64),
         ),
         (
             "kafka_topic_partition_under_replicated_partition",
-            "1 where replicas are not in sync.",
+            "1 if the partition is under-replicated.",
             |seen| {
                 let known = seen.led()?;
                 Some(i64::from(known.isr.len() < known.replication_factor()))
@@ -285,7 +285,7 @@ fn write_topics(page: &mut Page, node: &Node, seen: &[Seen]) {
     let image = node.metadata.image();
     let led = || seen.iter().filter(|seen| seen.leads);
     // One broker speaks for a topic, so that sums over all are right.
-    let mut family = page.gauges("kafka_topic_partitions", "Partitions of a topic.");
+    let mut family = page.gauges("kafka_topic_partitions", "Partitions of the topic.");
     for seen in led().filter(|seen| seen.index == "0") {
         if let Some(topic) = image.topics.by_name(&seen.topic) {
             family.add(&[("topic", &seen.topic)], topic.partition_count());
@@ -295,12 +295,12 @@ fn write_topics(page: &mut Page, node: &Node, seen: &[Seen]) {
     let families: [(&'static str, &str, Read); 2] = [
         (
             "kafka_topic_partition_current_offset",
-            "The offset up to which consumers can read a partition, from its leader.",
+            "The high watermark of the partition, reported by its leader.",
             |it| it.high_watermark.0,
         ),
         (
             "kafka_topic_partition_oldest_offset",
-            "The first offset of a partition, from its leader.",
+            "The log start offset of the partition, reported by its leader.",
             |it| it.log_start_offset.0,
         ),
     ];

@@ -9,20 +9,20 @@ pub(super) fn write(page: &mut Page) {
         page.one(
             "process_cpu_seconds_total",
             Kind::Counter,
-            "Seconds of CPU time, of all threads.",
+            "Total CPU time of all threads, in seconds.",
             us as f64 / 1e6,
         );
     }
     if let Some(bytes) = resident_bytes() {
-        page.gauge("process_resident_memory_bytes", "Bytes of memory in use.", bytes);
+        page.gauge("process_resident_memory_bytes", "Resident memory in bytes.", bytes);
     }
     if let Ok(open) = fs::read_dir("/proc/self/fd") {
-        page.gauge("process_open_fds", "Open files and sockets.", open.count());
+        page.gauge("process_open_fds", "Open file descriptors.", open.count());
     }
     if let Some(most) = rustix::process::getrlimit(rustix::process::Resource::Nofile).current {
         page.gauge(
             "process_max_fds",
-            "The most files and sockets that may be open.",
+            "The limit on open file descriptors.",
             most,
         );
     }
@@ -31,12 +31,12 @@ pub(super) fn write(page: &mut Page) {
         (
             "kafka_server_kafkaserver_linux_disk_read_bytes",
             "\nread_bytes:",
-            "Bytes read from disks.",
+            "Bytes read from disk.",
         ),
         (
             "kafka_server_kafkaserver_linux_disk_write_bytes",
             "\nwrite_bytes:",
-            "Bytes written to disks.",
+            "Bytes written to disk.",
         ),
     ] {
         if let Some(bytes) = number_after(&io, what) {

@@ -135,7 +135,7 @@ pub(super) fn write(page: &mut Page, raft: &RaftMetrics) {
     );
     page.counter(
         "kafka_server_raftchannelmetrics_outgoing_byte_total",
-        "Bytes of those requests, without headers.",
+        "Bytes of Raft requests sent, excluding headers.",
         &raft.requests.bytes,
     );
     page.counter(
@@ -145,7 +145,7 @@ pub(super) fn write(page: &mut Page, raft: &RaftMetrics) {
     );
     page.counter(
         "kafka_server_raftchannelmetrics_incoming_byte_total",
-        "Bytes of those responses, without headers.",
+        "Bytes of Raft responses received, excluding headers.",
         &raft.responses.bytes,
     );
 }

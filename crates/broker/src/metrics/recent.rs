@@ -62,7 +62,7 @@ pub(super) fn write(page: &mut Page, node: &Arc<Node>) {
     let Some(then) = recent.looks.front() else { return };
     let mut times = page.gauges(
         "kafka_network_requestmetrics_totaltimems",
-        "Milliseconds from the receipt of a request to its answer, in the last minute.",
+        "Time from receiving a request to its response, in milliseconds, over the last minute.",
     );
     for (api, all) in &now.requests {
         let before = then.requests.iter().find(|(known, _)| known == api);
@@ -87,7 +87,7 @@ pub(super) fn write(page: &mut Page, node: &Arc<Node>) {
     };
     page.gauge(
         "kafka_network_socketserver_networkprocessoravgidle_percent",
-        "The share of the last minute in which network threads had nothing to do, from 0 to 1.",
+        "The fraction of the last minute that network threads were idle, from 0 to 1.",
         idle(
             now.network_busy_us.saturating_sub(then.network_busy_us),
             network.network_threads + of_listeners,
@@ -95,7 +95,7 @@ pub(super) fn write(page: &mut Page, node: &Arc<Node>) {
     );
     page.gauge(
         "kafka_server_kafkarequesthandlerpool_requesthandleravgidle_percent",
-        "The share of the last minute in which request handlers had nothing to do, from 0 to 1.",
+        "The fraction of the last minute that request handler threads were idle, from 0 to 1.",
         idle(
             now.handlers_busy_us.saturating_sub(then.handlers_busy_us),
             network.io_threads,

@@ -126,21 +126,21 @@ pub(super) fn write(page: &mut Page, metrics: &Metrics) {
     };
     let mut counts = page.counters(
         "kafka_network_requestmetrics_requests_total",
-        "Answered requests.",
+        "Completed requests.",
     );
     for (api, count, _) in answered() {
         counts.add(&[("request", api)], count);
     }
     let mut times = page.counters(
         "kafka_network_requestmetrics_totaltimems_total",
-        "Milliseconds from the receipt of a request to its answer, of all together.",
+        "Cumulative time from receiving a request to its response, in milliseconds.",
     );
     for (api, _, total_us) in answered() {
         times.add(&[("request", api)], total_us as f64 / 1000.0);
     }
     page.counter(
         "gracchus_requests_with_trailing_bytes_total",
-        "Requests with bytes behind their body, which were ignored.",
+        "Requests with trailing bytes after the body. The extra bytes are ignored.",
         &metrics.trailing_bytes,
     );
 }

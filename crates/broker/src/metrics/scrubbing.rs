@@ -22,27 +22,27 @@ pub struct Scrubbing {
 pub(super) fn write(page: &mut Page, counts: &Scrubbing) {
     page.counter(
         "gracchus_scrubber_checked_bytes_total",
-        "Bytes of sealed segments that were read back and checked.",
+        "Bytes of closed segments that the scrubber verified.",
         &counts.checked_bytes,
     );
     page.counter(
         "gracchus_scrubber_passes_total",
-        "Completed passes over a log directory.",
+        "Completed scrubber passes over a log directory.",
         &counts.passes,
     );
     page.counter(
         "gracchus_scrubber_found_segments_total",
-        "Segments in which batches or indexes were found damaged.",
+        "Segments in which the scrubber found corrupt batches or indexes.",
         &counts.found,
     );
     page.counter(
         "gracchus_scrubber_repaired_segments_total",
-        "Segments that were repaired.",
+        "Corrupt segments that were repaired.",
         &counts.repaired,
     );
     page.gauge(
         "gracchus_scrubber_damaged_segments",
-        "Segments that are known to be damaged now: the log says what to do.",
+        "Segments currently known to be corrupt. See the log for what to do.",
         counts.damaged.load(Ordering::Relaxed),
     );
 }

@@ -13,17 +13,18 @@ type Gauge = (&'static str, &'static str, fn(&Figures) -> i64);
 const OF_EACH: [Gauge; 3] = [
     (
         "kafka_server_sharepartitionmetrics_inflightmessagecount",
-        "Offsets from a share group's start offset to the last that it was given.",
+        "In-flight records: the offsets from the share partition's start offset to the last one delivered.",
         |figures| figures.in_flight,
     ),
     (
         "gracchus_share_records_acquired",
-        "Records that members of a share group hold.",
+        "Records currently acquired by members of the share group.",
         |figures| figures.acquired,
     ),
     (
         "gracchus_share_dead_letters_waiting",
-        "Records that a share group has given up and its dead-letter topic has not taken: they hold the group back.",
+        "Records waiting to be written to the dead-letter topic. They keep the share partition's start \
+         offset from advancing.",
         |figures| figures.dead_letters,
     ),
 ];
@@ -54,22 +55,22 @@ fn write_totals(page: &mut Page, all: &SharePartitions) {
     page.gauge(name, "Partitions in share sessions.", partitions);
     page.counter(
         "kafka_server_sharesessioncache_sharesessionevictions_total",
-        "Share sessions that ended with their connection.",
+        "Share sessions evicted because their connection closed.",
         &all.counts.disconnected,
     );
     page.counter(
         "kafka_server_sharepartitionmetrics_acquisitionlocktimeout_total",
-        "Records whose locks ran out.",
+        "Records whose acquisition lock expired.",
         &all.counts.expired,
     );
     page.counter(
         "gracchus_share_dead_letters_total",
-        "Records that were written to dead-letter topics.",
+        "Records written to dead-letter topics.",
         &all.counts.letters,
     );
     let mut acknowledged = page.counters(
         "kafka_server_sharegroupmetrics_recordacknowledgements_total",
-        "Records that members of share groups have acknowledged.",
+        "Records acknowledged by members of share groups.",
     );
     for verdict in [Verdict::Accept, Verdict::Release, Verdict::Reject, Verdict::Renew] {
         if let Some(count) = all.counts.acknowledged.get(verdict as usize) {

@@ -50,7 +50,7 @@ impl Resource {
 
 /// A client that asked for changes of the cluster more often than it may.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("this client changes topics faster than controller_mutation_rate allows; it may go on in {0} ms")]
+#[error("controller_mutation_rate quota exceeded; retry in {0} ms")]
 pub(crate) struct Exhausted(pub(crate) i32);
 
 /// How fast everybody has been.

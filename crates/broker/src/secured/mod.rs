@@ -176,7 +176,7 @@ impl Secured {
             let fits = way.security().map_err(|mistake| mistake.to_string());
             if let Err(why) = fits.and_then(|security| get_along(self.of(name).as_deref(), &security)) {
                 doubts.push(format!(
-                    "nodes with these settings cannot reach each other by {name}: {why}"
+                    "nodes with this configuration cannot connect to each other on listener {name}: {why}"
                 ));
             }
         }
@@ -206,7 +206,8 @@ impl Secured {
         {
             let both = get_along(Some(&new), &before).and(get_along(Some(&*old), &after));
             both.map_err(|why| {
-                format!("listener {name}: other brokers would not reach this one, or it not them: {why}")
+                format!("listener {name}: the new configuration would break connections between this \
+                     broker and others: {why}")
             })?;
         }
         Ok(new)
@@ -238,7 +239,8 @@ impl Secured {
         for listener in with_tls(&config) {
             let name = &listener.endpoint.name;
             let tls = read(&config, listener).map(Arc::new).inspect_err(|why| {
-                tracing::error!("the stores of listener {name} are not replaced: {why}");
+                tracing::error!("cannot reload the keystore or truststore of listener {name}; keeping \
+                     the previous ones: {why}");
                 kept.push(name.clone());
             });
             listeners.extend(tls.ok().or_else(|| self.of(name)).map(|tls| (name.clone(), tls)));
@@ -260,7 +262,8 @@ impl Secured {
                 Ok(_) if name.is_some_and(|name| kept.contains(name)) => {}
                 Ok(security) => *way.0.lock() = Ok(security),
                 Err(why) if way.security().is_ok() => {
-                    tracing::error!("other nodes are reached as before: {why}")
+                    tracing::error!("cannot reload the security configuration for connections to other \
+                         nodes; keeping the previous one: {why}")
                 }
                 Err(_) => {}
             }
@@ -322,7 +325,7 @@ impl Reconfigured for Secured {
             let thread = std::thread::Builder::new().name("certificates".to_owned());
             match thread.spawn(move || keep_up(&me, &woken)) {
                 Ok(thread) => *renewer = Some((wake, thread)),
-                Err(error) => tracing::error!("certificates are not replaced until a restart: {error}"),
+                Err(error) => tracing::error!("cannot start the certificate reload thread; new certificates require a restart: {error}"),
             }
         }
     }
@@ -333,7 +336,7 @@ fn keep_up(secured: &Weak<Secured>, woken: &mpsc::Receiver<()>) {
     while let Some(secured) = secured.upgrade() {
         let has_changed = secured.renew(|config, listener| secured.next(config, listener), Again::Never);
         if has_changed {
-            tracing::info!("the settings and stores of TLS and SASL were read anew");
+            tracing::info!("reloaded keystores, truststores and the TLS and SASL configuration");
         }
         if has_changed || warned.is_none_or(|at| at.elapsed() > WARN_EVERY) {
             for doubt in secured.doubts() {

@@ -57,7 +57,8 @@ impl ListenerTls {
         };
         if !new.subject.eq_ignore_ascii_case(&old.subject) && !is_allowed("ssl.allow.dn.changes") {
             return Err(format!(
-                "its certificate is of {} and was of {}; that takes ssl.allow.dn.changes or a restart",
+                "the new certificate's subject is {}, but the previous one was {}; set \
+                 ssl.allow.dn.changes=true or restart the node",
                 new.subject, old.subject
             ));
         }
@@ -67,7 +68,8 @@ impl ListenerTls {
             .find(|name| !new.other_names.contains(name))
         {
             Some(lost) if !is_allowed("ssl.allow.san.changes") => Err(format!(
-                "its certificate lacks the name {lost:?}; that takes ssl.allow.san.changes or a restart"
+                "the new certificate lacks the subject alternative name {lost:?}; set \
+                 ssl.allow.san.changes=true or restart the node"
             )),
             _ => Ok(()),
         }
@@ -77,7 +79,7 @@ impl ListenerTls {
     pub(super) fn doubt(&self, listener: &str) -> Option<String> {
         let state = validity(self.acceptor.certificate(), now_ms() / 1000)?;
         Some(format!(
-            "the certificate of listener {listener} {state}; replace its keystore, no restart is needed"
+            "the certificate of listener {listener} {state}; replace its keystore (no restart needed)"
         ))
     }
 }
@@ -149,7 +151,7 @@ fn to_listener(
     let read = Security::read(protocol, &|key| own_setting(config, name, &mechanism, key));
     read.map_err(|mut error| {
         if error.key.starts_with("sasl.") {
-            error.problem += &format!("; nodes log in to each other by {mechanism}, as {mechanism_key} says");
+            error.problem += &format!("; nodes authenticate to each other with {mechanism} ({mechanism_key})");
         }
         secured.mistake(name, &error)
     })

@@ -32,8 +32,8 @@ impl Secured {
         all.filter(|(_, trusted)| trusted.crl_next_update.is_some_and(|it| it < now_ms() / 1000))
             .map(|(name, _)| {
                 format!(
-                    "a CRL of listener {name} has expired, so later revocations are unknown; replace the file of \
-                     ssl.crl.location, no restart is needed"
+                    "a CRL of listener {name} has expired, so later revocations are unknown; replace the \
+                     file at ssl.crl.location (no restart needed)"
                 )
             })
             .collect()
@@ -57,7 +57,7 @@ impl NodeConfig {
         for (name, trusted) in secured.of_servers(self) {
             let issuers = match self.secured.has_truststore(&name) {
                 true => listed(&trusted),
-                false => "every CA of the system".to_owned(),
+                false => "any CA in the system truststore".to_owned(),
             };
             lines.push(format!(
                 "connections to listener {name} accept server certificates issued by: {issuers}"

@@ -30,7 +30,7 @@ impl Https {
             held.0 = now;
             match read(config) {
                 Ok(renewed) => held.1 = renewed,
-                Err(all) => tracing::error!("the certificate of https is not replaced: {}", told(&all)),
+                Err(all) => tracing::error!("cannot reload the HTTPS certificate; keeping the previous one: {}", told(&all)),
             }
         }
         held.1.clone()
@@ -95,8 +95,9 @@ impl Secured {
         };
         choices.into_iter().find(believes).unwrap_or_else(|| {
             tracing::warn!(
-                "callers over HTTP will not get in: this node does not trust the certificate of its listener \
-                 {listener}; put who has signed it into that listener's ssl.truststore.location"
+                "HTTP clients will be unable to reach the cluster: this node does not trust the \
+                 certificate of its own listener {listener}; add the issuing CA to that listener's \
+                 ssl.truststore.location"
             );
             own
         })

@@ -69,7 +69,8 @@ impl Subscriptions {
             all.source.push(settings.clone());
             if cost >= COST_MAX && settings.contains_key("match") {
                 tracing::warn!(
-                    "the subscription {name:?} selects no client: those before it have too many patterns; delete some"
+                    "client metrics subscription {name:?} is ignored: the preceding subscriptions exceed \
+                     the pattern limit; delete some subscriptions"
                 );
                 continue;
             }
@@ -79,13 +80,13 @@ impl Subscriptions {
                     all.rules.push(rule);
                 }
                 // Apache Kafka takes patterns that are refused here, and may have written this metadata.
-                Err(why) => tracing::warn!("the subscription {name:?} selects no client: {why}"),
+                Err(why) => tracing::warn!("client metrics subscription {name:?} is ignored: {why}"),
             }
         }
         if let Some((name, _)) = resources.next() {
             tracing::warn!(
-                "subscriptions to client metrics from {name:?} on are without effect: {SUBSCRIPTIONS_MAX} are served; \
-                 delete some"
+                "client metrics subscriptions from {name:?} onward are ignored: the limit is \
+                 {SUBSCRIPTIONS_MAX}; delete some subscriptions"
             );
         }
         all
@@ -137,7 +138,7 @@ impl Rule {
         let (Some(Value::Integer(interval_ms)), Some(Value::List(metrics))) =
             (value("interval.ms"), value("metrics"))
         else {
-            return Err("its interval.ms or its metrics are not valid".to_owned());
+            return Err("invalid interval.ms or metrics".to_owned());
         };
         Ok(Rule {
             patterns: patterns(settings.get("match").map_or("", |text| text))?,

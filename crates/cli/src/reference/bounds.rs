@@ -9,17 +9,18 @@ use super::heading;
 
 /// Every bound, and what happens beyond it.
 pub(super) fn page() -> String {
-    let mut page = heading("Bounds");
+    let mut page = heading("Limits");
     page.push_str(
-        "What groups, share sessions and transactions may take. A bound without a key cannot be changed. Bytes are those \
-         in memory, as they are reckoned. Each member of a classic group waits for a rebalance on a connection of its \
-         own, and a node takes no more connections than half its limit of open files. `cargo xtask crowds` fills groups of every kind with 10,000 members and 5,000 \
+        "Limits on groups, share sessions and transactions. A limit without a configuration key is \
+         fixed. Sizes are estimates of memory use. Each member of a classic group holds its own \
+         connection while it waits for a rebalance, and a node accepts connections up to half of its \
+         open file limit. `cargo xtask crowds` tests every group type with 10,000 members and 5,000 \
          topics.\n",
     );
     for (title, bounds) in chapters() {
         let _ = write!(
             page,
-            "\n## {title}\n\n| what | at most | beyond that |\n| --- | --- | --- |\n"
+            "\n## {title}\n\n| Resource | Limit | When exceeded |\n| --- | --- | --- |\n"
         );
         for (what, most, beyond) in bounds {
             let _ = writeln!(page, "| {what} | {} | {beyond} |", figure(most));
@@ -36,7 +37,7 @@ fn figure(most: Most) -> String {
         Most::Bytes(bytes) => format!("{bytes} bytes"),
         Most::Time(time) => format!("{time:?}"),
         Most::Key(name) => key(name),
-        Most::KeyOr(name, count) => format!("`{name}`; {count} where it is not set"),
+        Most::KeyOr(name, count) => format!("`{name}`; {count} if unset"),
         Most::Range(names) => {
             let [least, most] = ["min", "max"].map(|end| key(&names.replace('*', end)));
             format!("from {least} to {most}")

@@ -14,33 +14,36 @@ use super::{cell, heading};
 pub(super) fn page() -> String {
     let mut page = heading("Configuration");
     page.push_str(
-        "Keys, types, defaults and ranges are those of Apache Kafka 4.4.0; a few keys are Gracchus's own and say so. \
-         In `server.properties` a key stands as it is here; as an environment variable it is `KAFKA_` or `KAFKA_CFG_` and the key in \
-         capitals, with `_` for a dot, `__` for an underscore and `___` for a dash. A value that is wrong stops the \
-         start, also where the key has no effect yet; an unknown key is reported and ignored, \
-         except an unknown `ssl.*` or `sasl.*` key, which stops a node that uses TLS or SASL.\n\n\
-         The column *change* says how a key changes: by a `restart`, or while nodes run, and then at once. `cluster` is \
-         set for all brokers or for one, `per broker` for one, `any time` for the topic or group it belongs to; with \
-         `gracchus config set`, `kafka-configs` or any admin client. One listener can have its own \
-         `max.connections`, `max.connection.creation.rate` and `num.network.threads`, as `listener.name.NAME.KEY`; any \
-         other key under that prefix, and the keys of plug-ins, are accepted without effect.\n\n\
-         A key in a table is **honoured**. Below each table stand those that are **accepted without effect** (checked, \
-         kept and shown) or **refused**, with the reason. Topics, groups and subscriptions refuse every key that is not on \
-         this page, Apache Kafka's internal keys of groups included.\n",
+        "Keys, types, defaults and valid values are those of Apache Kafka 4.4.0, except for keys marked \
+         as Gracchus-specific. In `server.properties`, write a key as shown. As an environment variable, \
+         write `KAFKA_` or `KAFKA_CFG_` followed by the key in upper case, with `_` for a dot, `__` for \
+         an underscore and `___` for a dash. An invalid value prevents startup, even for a key that has \
+         no effect. An unknown key is reported and ignored, except that an unknown `ssl.*` or `sasl.*` \
+         key prevents startup of a node that uses TLS or SASL.\n\nThe *Update mode* column shows how a \
+         key can be changed. A `read-only` key requires a restart. The others are dynamic and take \
+         effect immediately: `cluster-wide` for all brokers or for one, `per-broker` for one broker, \
+         `per-listener` for one listener of a broker, and `dynamic` for a topic, group or subscription. \
+         Set them with `gracchus config set`, `kafka-configs` or any admin client. `max.connections`, \
+         `max.connection.creation.rate`, `num.network.threads` and the TLS and SASL keys can be \
+         overridden for one listener as `listener.name.NAME.KEY`. Other keys with that prefix, and the \
+         keys of plugins, are accepted but ignored.\n\nThe keys in the tables are **supported**. Below \
+         each table are the keys that are **accepted but ignored** (validated, stored and described) or \
+         **rejected**, with the reason. Topics, groups and subscriptions reject any key that is not on \
+         this page, including Apache Kafka's internal group keys.\n",
     );
     for chapter in broker_chapters() {
         chapter_of(&mut page, chapter.title, chapter.keys);
     }
     chapter_of(
         &mut page,
-        "Keys of brokers that DescribeConfigs does not show",
+        "Broker keys hidden from DescribeConfigs",
         hidden_broker_keys(),
     );
     chapter_of(&mut page, "Topics", topic_keys());
     chapter_of(&mut page, "Groups", group_keys());
     chapter_of(
         &mut page,
-        "Subscriptions to client metrics",
+        "Client metrics subscriptions",
         client_metrics_keys(),
     );
     page
@@ -51,7 +54,7 @@ fn chapter_of(page: &mut String, title: &str, keys: &[ConfigKey]) {
     let _ = write!(page, "\n## {title}\n");
     if keys.iter().any(ConfigKey::is_honoured) {
         page.push_str(
-            "\n| key | type | default | change | what it does |\n| --- | --- | --- | --- | --- |\n",
+            "\n| Key | Type | Default | Update mode | Description |\n| --- | --- | --- | --- | --- |\n",
         );
     }
     for key in keys.iter().filter(|key| key.is_honoured()) {
@@ -92,18 +95,18 @@ fn default(key: &ConfigKey) -> String {
 
 fn change(key: &ConfigKey) -> &'static str {
     match key.update {
-        Update::ReadOnly => "restart",
-        Update::PerListener => "per listener",
-        Update::PerBroker => "per broker",
-        Update::ClusterWide => "cluster",
-        Update::PerResource => "any time",
+        Update::ReadOnly => "read-only",
+        Update::PerListener => "per-listener",
+        Update::PerBroker => "per-broker",
+        Update::ClusterWide => "cluster-wide",
+        Update::PerResource => "dynamic",
     }
 }
 
 fn what_it_does(key: &ConfigKey) -> String {
     match key.valid {
         Valid::Any => key.doc.to_owned(),
-        _ => format!("{} Takes {}.", key.doc, key.expected()),
+        _ => format!("{} Valid values: {}.", key.doc, key.expected()),
     }
 }
 

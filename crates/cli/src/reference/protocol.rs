@@ -14,10 +14,10 @@ use super::heading;
 pub(super) fn page() -> String {
     let mut page = heading("Protocol");
     page.push_str(
-        "What ApiVersions shows. The versions are those of Apache Kafka 4.4.0; a request at another version, or of an \
-         API that is not served, closes the connection, as there. With an authorizer, ACLs have to allow what the last \
-         column names, as far as a request concerns it.\n\n\
-         | key | API | versions | on the listeners of | needs |\n| ---: | --- | --- | --- | --- |\n",
+        "The APIs and versions that ApiVersions advertises. The versions are those of Apache Kafka \
+         4.4.0. As in Kafka, a request for an unsupported API or version closes the connection. With an \
+         authorizer, a request needs the ACLs in the last column that apply to it.\n\n| Key | API | \
+         Versions | Served by | Required ACLs |\n| ---: | --- | --- | --- | --- |\n",
     );
     for (place, api) in APIS.iter().enumerate() {
         // Fetch is two: that of records and that of the metadata log.
@@ -26,7 +26,7 @@ pub(super) fn page() -> String {
         }
         let (least, most) = api.spec.advertised(Versions::Stable);
         let condition = match api.spec.needs_collector {
-            true => "; shown only with `otlp.metrics.endpoint`",
+            true => "; advertised only with `otlp.metrics.endpoint`",
             false => "",
         };
         let unstable = match api.spec.advertised(Versions::Unstable) {
@@ -49,7 +49,7 @@ pub(super) fn page() -> String {
         .map(|key| key.name())
         .collect();
     if !rest.is_empty() {
-        let _ = writeln!(page, "\nNot served yet, and not advertised: {}.", rest.join(", "));
+        let _ = writeln!(page, "\nNot supported and not advertised: {}.", rest.join(", "));
     }
     page
 }
@@ -71,7 +71,7 @@ fn needs(key: ApiKey) -> String {
         }
     }
     match needs.is_empty() {
-        true => "nothing".to_owned(),
+        true => "none".to_owned(),
         false => needs.join(", "),
     }
 }

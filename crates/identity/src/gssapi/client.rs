@@ -97,7 +97,7 @@ impl Client {
             }
             Source::Cache(path, owner) => {
                 let advice = |problem| {
-                    LoginError::Refused(format!("{problem}; run kinit, or name a keyTab in {JAAS}"))
+                    LoginError::Refused(format!("{problem}; run kinit, or set keyTab in {JAAS}"))
                 };
                 let mut tickets = files::cache(path).map_err(advice)?;
                 tickets.retain(|it| {
@@ -113,7 +113,7 @@ impl Client {
                         .rfind(|it| servers(&it.client).iter().any(|server| it.server.matches(server)))
                         .ok_or_else(|| {
                             advice(format!(
-                                "{} has no ticket of this client that is still valid",
+                                "{} has no valid ticket for this client",
                                 path.display()
                             ))
                         }),
@@ -167,7 +167,7 @@ impl Source {
         let is_off = text(jaas_option, "useKeyTab").is_some_and(|it| it.eq_ignore_ascii_case("false"));
         let keytab = text(jaas_option, "keyTab").filter(|_| !is_off);
         if let Some(keytab) = keytab.or_else(|| text(settings, "sasl.kerberos.keytab")) {
-            let principal = principal.ok_or("a keyTab needs a principal beside it")?;
+            let principal = principal.ok_or("the keyTab option requires a principal option")?;
             let path = files::path_of(&keytab)?;
             keys_of(&path, &principal).map_err(|error| error.to_string())?;
             return Ok(Source::Keytab(path, principal));
@@ -181,7 +181,7 @@ impl Source {
             Some(pattern.replace("%{uid}", &user))
         });
         Ok(Source::Cache(
-            files::path_of(&name.ok_or("name a keyTab or a ticketCache")?)?,
+            files::path_of(&name.ok_or("a keyTab or ticketCache option is required")?)?,
             principal,
         ))
     }
@@ -198,7 +198,7 @@ fn keys_of(keytab: &Path, client: &Principal) -> Result<Vec<Key>, LoginError> {
     let keys: Vec<Key> = entries.into_iter().map(|it| it.key).collect();
     if keys.is_empty() {
         return Err(LoginError::Refused(format!(
-            "{} has no key of AES for {client}",
+            "{} has no AES key for {client}",
             keytab.display()
         )));
     }
@@ -273,7 +273,7 @@ impl ClientExchange for Exchange {
         let (state, message) = next.ok_or_else(|| {
             let server = &self.ticket.value.server;
             Refusal::openly(format!(
-                "the server has not proved that it is {server}, or insists on a security layer"
+                "the server failed to authenticate as {server}, or requires a SASL security layer"
             ))
         })?;
         self.state = state;

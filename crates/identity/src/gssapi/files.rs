@@ -16,7 +16,8 @@ pub(super) fn path_of(name: &str) -> Result<PathBuf, String> {
             Ok(path.into())
         }
         Some((kind, _)) if kind.bytes().all(|it| it.is_ascii_uppercase()) => Err(format!(
-            "{kind}: cannot be read, only files; for tickets, set KRB5CCNAME=FILE:/path and run kinit"
+            "the type {kind}: is not supported, only FILE:; for tickets, set KRB5CCNAME=FILE:/path and \
+             run kinit"
         )),
         _ => Ok(name.into()),
     }
@@ -51,7 +52,7 @@ pub(super) struct Entry {
 
 /// The keys of AES in a keytab, the newest first.
 pub(super) fn keytab(path: &Path) -> Result<Vec<Entry>, String> {
-    entries(&read_file(path)?).ok_or_else(|| format!("{} is no keytab, or it is cut short", path.display()))
+    entries(&read_file(path)?).ok_or_else(|| format!("{} is not a keytab, or is truncated", path.display()))
 }
 
 /// Keeps the entries of a principal. Another case counts only if the exact name is missing: to MIT's KDC it is another principal.
@@ -89,7 +90,7 @@ fn entries(bytes: &[u8]) -> Option<Vec<Entry>> {
 /// The tickets with keys of AES that a cache has for its owner.
 pub(super) fn cache(path: &Path) -> Result<Vec<Ticket>, String> {
     tickets(&read_file(path)?)
-        .ok_or_else(|| format!("{} is no ticket cache, or it is cut short", path.display()))
+        .ok_or_else(|| format!("{} is not a ticket cache, or is truncated", path.display()))
 }
 
 fn tickets(bytes: &[u8]) -> Option<Vec<Ticket>> {

@@ -130,14 +130,15 @@ impl Request<'_> {
         ];
         let (message, realm) = (der::message(self.tag, &members), &self.server.realm);
         let mut error = LoginError::Refused(format!(
-            "krb5.conf names no kdc under [realms] for {realm}, and DNS SRV records are not queried; add \
-             `kdc = HOST` to the file that KRB5_CONFIG or -Djava.security.krb5.conf names, or to /etc/krb5.conf"
+            "krb5.conf lists no kdc for {realm} under [realms], and DNS SRV lookup is not supported; add \
+             `kdc = HOST` to /etc/krb5.conf, or to the file given by KRB5_CONFIG or \
+             -Djava.security.krb5.conf"
         ));
         for kdc in realms.kdcs(realm) {
             match call(&kdc, &message) {
                 Ok(answer) => return Ok(answer),
                 Err(why) => {
-                    error = LoginError::Unreachable(format!("no answer from the KDC {kdc} of {realm}: {why}"))
+                    error = LoginError::Unreachable(format!("no response from KDC {kdc} of realm {realm}: {why}"))
                 }
             }
         }
@@ -146,19 +147,20 @@ impl Request<'_> {
 
     fn ticket_in(&self, answer: &[u8], keys: &[Key], usage: u32) -> Result<Ticket, LoginError> {
         let Request { client, server, .. } = self;
-        let refused = |why: &str| LoginError::Refused(format!("{client} gets no ticket for {server}: {why}"));
+        let refused = |why: &str| LoginError::Refused(format!("{client} cannot obtain a ticket for {server}: {why}"));
         if let Some(code) = error_code(answer) {
             return Err(refused(&format!("{} (Kerberos error {code})", meaning(code))));
         }
-        let reply = open(self.tag + 1, answer).ok_or_else(|| refused("the KDC's answer is malformed"))?;
+        let reply = open(self.tag + 1, answer).ok_or_else(|| refused("malformed KDC response"))?;
         let plain = reply
             .fields(6)
             .and_then(|sealed| keys.iter().find_map(|key| unseal(key, usage, &sealed)));
         let plain =
-            plain.ok_or_else(|| refused("the KDC has another key for it; is the keytab out of date?"))?;
+            plain.ok_or_else(|| refused("the client's key does not match the KDC's; the keytab may be out of date"))?;
         self.granted(&reply, &plain).ok_or_else(|| {
             refused(
-                "the KDC's answer is a referral or is not to this request; check [domain_realm] in krb5.conf",
+                "the KDC response is a referral or does not match the request; check [domain_realm] in \
+                 krb5.conf",
             )
         })
     }
@@ -186,23 +188,25 @@ fn error_code(answer: &[u8]) -> Option<i64> {
 
 fn meaning(code: i64) -> &'static str {
     match code {
-        6 => "the KDC does not know the client",
-        7 => "the KDC does not know the service; connect by the broker's own name, not by an alias",
-        14 => "the KDC has no key of AES for one of them",
+        6 => "client not found in the Kerberos database",
+        7 => "server not found in the Kerberos database; connect with the broker's canonical host name, \
+             not an alias",
+        14 => "the KDC has no AES key for the client or the service",
         18 => "the client is locked out",
         23 => "the client's key has expired",
-        24 | 31 => "the KDC has another key for it; is the keytab out of date?",
+        24 | 31 => "the client's key does not match the KDC's; the keytab may be out of date",
         32 => "the ticket has expired",
-        37 => "this machine's clock is too far from the KDC's",
-        68 => "it is in another realm, and referrals are not followed; check [domain_realm] in krb5.conf",
-        _ => "the KDC refuses",
+        37 => "clock skew between this host and the KDC is too great",
+        68 => "the principal is in another realm, and referrals are not supported; check [domain_realm] \
+             in krb5.conf",
+        _ => "the KDC rejected the request",
     }
 }
 
 fn call(kdc: &str, message: &[u8]) -> io::Result<Vec<u8>> {
     if kdc.contains("://") {
         return Err(io::Error::other(
-            "KDC proxies are not supported; name the KDC as HOST[:PORT]",
+            "KDC proxies are not supported; specify the KDC as HOST[:PORT]",
         ));
     }
     let mut call = Call::open(kdc, TO_CONNECT, TO_TALK)?;
@@ -213,11 +217,11 @@ fn call(kdc: &str, message: &[u8]) -> io::Result<Vec<u8>> {
     call.take(length.min(BYTES_MAX) as u64).read_to_end(&mut answer)?;
     if answer.len() != length {
         return Err(io::Error::other(
-            "its answer is cut short, or has more than 1 MiB",
+            "the response is truncated or larger than 1 MiB",
         ));
     }
     if error_code(&answer) == Some(UNAVAILABLE) {
-        return Err(io::Error::other("it says that it is not available"));
+        return Err(io::Error::other("the KDC reports that the service is unavailable"));
     }
     Ok(answer)
 }

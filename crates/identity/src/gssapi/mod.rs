@@ -32,7 +32,7 @@ fn service_name(settings: Settings<'_>, jaas_option: Settings<'_>) -> Result<Str
     match (text(settings, KEY), text(jaas_option, "serviceName")) {
         (Some(one), Some(other)) if one != other => Err(wrong(
             KEY,
-            format!("it is `{one}`, and serviceName of the JAAS entry is `{other}`; remove one"),
+            format!("`{one}` conflicts with serviceName `{other}` in the JAAS entry; remove one of them"),
         )),
         (one, other) => Ok(one.or(other).unwrap_or_else(|| "kafka".to_owned())),
     }

@@ -41,7 +41,7 @@ impl Realms {
             match [REALM, KDC].map(|name| property(settings, name).filter(|it| !it.is_empty())) {
                 [Some(realm), Some(kdcs)] => (realm, kdcs),
                 [None, None] => return Ok(()),
-                _ => return Err(wrong(REALM, format!("set both it and {KDC}, or neither"))),
+                _ => return Err(wrong(REALM, format!("it must be set together with {KDC}"))),
             };
         let separator = |part: &str| if part.parse::<u16>().is_ok() { ":" } else { " " };
         let kdcs: String = kdcs.split(':').flat_map(|it| [separator(it), it]).collect();
@@ -59,7 +59,7 @@ impl Realms {
 
     fn add_file(&mut self, path: &Path, depth: usize) -> Result<(), String> {
         if depth > INCLUDES_DEEP_MAX {
-            return Err(format!("the includes around {} go in a circle", path.display()));
+            return Err(format!("circular or too deeply nested includes at {}", path.display()));
         }
         let (bytes, mut decoded) = (read_file(path)?, Vec::new());
         let read = text::Decoder::of_text(&bytes[..]).read_to_end(&mut decoded);

@@ -24,7 +24,7 @@ use crate::settings::{JAAS, SettingError, Settings, list, text, wrong};
 const RULES: &str = "sasl.kerberos.principal.to.local.rules";
 const TOLD: &str =
     "Authentication failed during authentication due to invalid credentials with SASL mechanism GSSAPI";
-const MALFORMED: &str = "the message is malformed, or has a key that is not of AES";
+const MALFORMED: &str = "the message is malformed or uses a non-AES key";
 
 /// Active Directory's largest tickets have 48,000.
 const MESSAGE_BYTES_MAX: usize = 65_536;
@@ -57,7 +57,7 @@ impl Server {
     pub fn read(settings: Settings<'_>, jaas_option: Settings<'_>) -> Result<Server, SettingError> {
         let in_jaas = |problem: String| wrong(JAAS, problem);
         let keytab = text(jaas_option, "keyTab").or_else(|| std::env::var("KRB5_KTNAME").ok());
-        let advice = "GSSAPI needs keyTab=\"..\" and principal=\"..\"; or name other sasl.enabled.mechanisms";
+        let advice = "GSSAPI requires keyTab=\"..\" and principal=\"..\"; or remove it from sasl.enabled.mechanisms";
         let path = files::path_of(&keytab.ok_or_else(|| wrong(JAAS, advice))?).map_err(in_jaas)?;
         let (realms, service) = (Realms::read(settings)?, service_name(settings, jaas_option)?);
         let default_realm = realms.default_of("default_realm");
@@ -69,7 +69,7 @@ impl Server {
         let wanted = principal
             .as_ref()
             .map_or(format!("{service}/*"), Principal::to_string);
-        let missing = format!("{} has no key of AES for {wanted}", path.display());
+        let missing = format!("{} has no AES key for {wanted}", path.display());
         let load = move || {
             let mut entries = files::keytab(&path)?;
             let is_service = |name: &String| name.eq_ignore_ascii_case(&service);
@@ -138,7 +138,7 @@ impl Vouched {
         let flaws = [
             (
                 authenticator.client != self.client,
-                "the authenticator is somebody else's",
+                "the authenticator does not match the ticket's client",
             ),
             (
                 self.flags & (INVALID | ANONYMOUS) != 0,
@@ -148,7 +148,7 @@ impl Vouched {
             (self.ends < now - skew, "the ticket has expired"),
             (
                 (authenticator.seconds - now).abs() > skew,
-                "the client's clock is too far from this node's",
+                "clock skew between the client and this node is too great",
             ),
         ];
         flaws.into_iter().find(|it| it.0).map(|it| it.1)
@@ -187,9 +187,9 @@ impl Accepted {
     fn finish(self, message: &[u8]) -> Result<(State, ServerStep), String> {
         let unwrapped = self.context.unwrap(Sender::Initiator, message);
         let unwrapped = unwrapped.filter(|(sequence, _)| self.theirs.is_none_or(|it| it == *sequence));
-        let (_, choice) = unwrapped.ok_or("the client's last message is not of this exchange")?;
+        let (_, choice) = unwrapped.ok_or("the client's final message does not belong to this exchange")?;
         if choice.len() < NO_LAYER.len() || choice[0] != NO_LAYER[0] {
-            return Err("the client wants a security layer; use SASL_SSL for that".to_owned());
+            return Err("the client requires a SASL security layer, which is not supported; use SASL_SSL".to_owned());
         }
         let who = Authenticated {
             name: self.name,
@@ -222,7 +222,7 @@ impl Exchange {
         else {
             self.keys.hurry();
             return Err(format!(
-                "no key of this listener opens the ticket for {server} with encryption type {kind}"
+                "this listener has no key to decrypt the ticket for {server} with encryption type {kind}"
             ));
         };
         let ticket = Vouched::read(&plain).ok_or(MALFORMED)?;
@@ -234,7 +234,7 @@ impl Exchange {
                 transit::first_untrusted(transited, &client.realm, realm, &self.policy.realms)
         {
             return Err(format!(
-                "{client}: the ticket came through the realm {through:?}; if that path is trusted, add it to \
+                "{client}: the ticket transited realm {through:?}; if that path is trusted, add it to \
                  [capaths] in krb5.conf"
             ));
         }
@@ -243,20 +243,20 @@ impl Exchange {
 
     fn accept(&self, message: &[u8], now: i64) -> Result<(State, ServerStep), String> {
         let request = token::unframe(token::REQUEST, message).and_then(|it| open(tag::AP_REQUEST, it));
-        let request = request.ok_or("the first message is no request of Kerberos 5")?;
+        let request = request.ok_or("the first message is not a Kerberos 5 AP-REQ")?;
         let (options, sealed) = request.flags(2).zip(request.fields(4)).ok_or(MALFORMED)?;
         let ticket = self.open_ticket(&request)?;
         let (client, skew) = (&ticket.client, self.policy.skew_seconds);
         let of_client = |flaw: &str| format!("{client}: {flaw}");
         let plain = unseal(&ticket.key, usage::AUTHENTICATOR, &sealed);
-        let plain = plain.ok_or_else(|| of_client("the sender does not have the ticket's key"))?;
+        let plain = plain.ok_or_else(|| of_client("cannot decrypt the authenticator with the ticket's session key"))?;
         let authenticator = Authenticator::read(&plain).ok_or(MALFORMED)?;
         let wishes = token::read_wishes(&authenticator.checksum).ok_or(MALFORMED)?;
         if let Some(flaw) = ticket.flaw(&authenticator, now, skew) {
             return Err(of_client(flaw));
         }
         let name = self.policy.rules.name_of(client);
-        let name = name.ok_or_else(|| of_client(&format!("none of {RULES} makes a simple name of it")))?;
+        let name = name.ok_or_else(|| of_client(&format!("no rule in {RULES} maps the principal to a short name")))?;
         let micros = authenticator.seconds * 1_000_000 + authenticator.micros;
         let encrypted = sealed.octets(2).ok_or(MALFORMED)?;
         if !SEEN
@@ -310,15 +310,16 @@ fn proof(key: &Key, authenticator: &Authenticator, accepted: &Accepted) -> Vec<u
 impl ServerExchange for Exchange {
     fn step(&mut self, message: &[u8], now_ms: i64) -> Result<ServerStep, Refusal> {
         let outcome = match std::mem::replace(&mut self.state, State::Over) {
-            _ if message.len() > MESSAGE_BYTES_MAX => Err("the message has more than 64 KiB".to_owned()),
+            _ if message.len() > MESSAGE_BYTES_MAX => Err("the message is larger than 64 KiB".to_owned()),
             State::New => self.accept(message, now_ms / 1000),
             State::Proved(accepted) if message.is_empty() => Ok(accepted.offer()),
             State::Offered(accepted) => accepted.finish(message),
-            State::Proved(_) | State::Over => Err("the message comes out of turn".to_owned()),
+            State::Proved(_) | State::Over => Err("unexpected message in the GSSAPI exchange".to_owned()),
         };
         let (state, step) = outcome.map_err(|reason| Refusal {
             told: TOLD.to_owned(),
             reason,
+            user: None,
         })?;
         self.state = state;
         Ok(step)

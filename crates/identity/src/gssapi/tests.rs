@@ -143,20 +143,20 @@ fn each_flaw_of_a_request_is_refused_for_its_own_reason() {
     let flaws: [(Spoil, &str); 13] = [
         (
             |it| it.service_key = Key::random(&KINDS[0]),
-            "no key of this listener",
+            "this listener has no key",
         ),
         (
             |it| it.server.parts[0] = "http".to_owned(),
-            "no key of this listener",
+            "this listener has no key",
         ),
-        (|it| it.server.realm = "S".to_owned(), "no key of this listener"),
+        (|it| it.server.realm = "S".to_owned(), "this listener has no key"),
         (
             |it| it.authenticator.client.parts[0] = "bob".to_owned(),
-            "somebody else's",
+            "does not match the ticket's client",
         ),
         (|it| it.flags = flag(7), "invalid"),
         (|it| it.flags = flag(16), "anonymous"),
-        (|it| it.path = b"S", "came through"),
+        (|it| it.path = b"S", "transited realm"),
         (|it| it.begins += 3000, "not valid yet"),
         (|it| it.ends -= 4000, "expired"),
         (|it| it.authenticator.seconds -= 400, "clock"),
@@ -164,7 +164,7 @@ fn each_flaw_of_a_request_is_refused_for_its_own_reason() {
         (|it| it.authenticator.checksum.0 = 16, "malformed"),
         (
             |it| (it.client.realm, it.authenticator.client.realm) = ("S".to_owned(), "S".to_owned()),
-            "simple name",
+            "short name",
         ),
     ];
     for (spoil, reason) in flaws {

@@ -60,13 +60,13 @@ impl Client {
         let headers = || authorization(settings, jaas_option);
         let source = match (text(settings, GIVEN), text(settings, URL)) {
             (Some(token), _) if is_token(&token) => Source::Given(Secret::new(token)),
-            (Some(_), _) => return Err(wrong(GIVEN, "it has letters that no token has")),
+            (Some(_), _) => return Err(wrong(GIVEN, "the token contains invalid characters")),
             (None, Some(url)) => match Endpoint::read(URL, &url, settings, https, headers)? {
                 Endpoint::File(path) => Source::File(path),
                 Endpoint::Web(web) => Source::Provider(Grant::read(web, settings, jaas_option)),
             },
             (None, None) => {
-                let problem = "set it to where tokens are given out, https:, or to a file: that holds one";
+                let problem = "set it to the https URL of the token endpoint, or to the file URL of a token";
                 return Err(wrong(URL, problem));
             }
         };
@@ -77,7 +77,7 @@ impl Client {
         {
             return Err(wrong(
                 EXTENSIONS,
-                "must be name=value,.. with names of letters, none of them `auth`",
+                "must be name=value,.. with alphabetic names other than `auth`",
             ));
         }
         Ok(Client {
@@ -101,7 +101,7 @@ impl Client {
             let extension = format!("{name}={value}");
             if name == "auth" || value.is_empty() || pair(&extension) != Some((name, value)) {
                 return invalid(
-                    "must have a name of letters other than `auth`, and a value of printable ASCII",
+                    "must have an alphabetic name other than `auth` and a printable ASCII value",
                 );
             }
             match self
@@ -148,7 +148,7 @@ fn token_in(path: &Path) -> Result<(Secret, i64), LoginError> {
     match stated_end_ms(token) {
         Some(ends_ms) if is_token(token) => Ok((Secret::new(token), ends_ms)),
         _ => Err(LoginError::Refused(format!(
-            "{} holds no JWT that says when it expires",
+            "{} does not contain a JWT with an `exp` claim",
             path.display()
         ))),
     }
@@ -175,7 +175,7 @@ fn authorization(settings: Settings<'_>, jaas_option: Settings<'_>) -> Result<He
         let value = text(settings, &key)
             .or_else(|| text(settings, &format!("sasl.oauthbearer.client.{part}")))
             .or_else(|| text(jaas_option, option))
-            .ok_or_else(|| wrong(&key, "the provider needs it; assertions cannot take its place"))?;
+            .ok_or_else(|| wrong(&key, "required by the token endpoint; client assertions are not supported"))?;
         let is_encoded = is_true(settings, "sasl.oauthbearer.header.urlencode");
         Ok(if is_encoded { form_encoded(&value) } else { value })
     };
@@ -206,7 +206,7 @@ impl Grant {
         let json: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let (address, status) = (self.web.address(), answer.status);
         if !matches!(status, 200 | 201) {
-            let problem = format!("{address} gives no token: status {status}, {}", error_word(&json));
+            let problem = format!("token request to {address} failed: status {status}, {}", error_word(&json));
             return Err(match status {
                 408 | 429 | 500.. => LoginError::Unreachable(problem),
                 _ => LoginError::Refused(problem),
@@ -214,7 +214,7 @@ impl Grant {
         }
         let token = json["access_token"].as_str().filter(|it| is_token(it));
         let token = token
-            .ok_or_else(|| LoginError::Refused(format!("the answer of {address} has no access_token")))?;
+            .ok_or_else(|| LoginError::Refused(format!("the response from {address} has no access_token")))?;
         let by_answer = json["expires_in"]
             .as_i64()
             .map(|it| asked_ms.saturating_add(it.saturating_mul(1000)));
@@ -246,7 +246,7 @@ impl ClientExchange for Exchange {
 
     fn step(&mut self, answer: &[u8]) -> Result<Option<Vec<u8>>, Refusal> {
         if self.is_refused {
-            return Err(Refusal::openly("the server has refused the token"));
+            return Err(Refusal::openly("the server rejected the token"));
         }
         if answer.is_empty() {
             return Ok(None);

@@ -39,7 +39,7 @@ impl Endpoint {
         if is_listed == Some(false) {
             return Err(wrong(
                 key,
-                format!("the URL is not among those of {ALLOWED_URLS}"),
+                format!("the URL is not listed in {ALLOWED_URLS}"),
             ));
         }
         let malformed = || {
@@ -59,7 +59,8 @@ impl Endpoint {
         let url = Url::parse(url).ok_or_else(malformed)?;
         if !url.is_https() && !url.is_loopback() && is_listed.is_none() {
             let problem = format!(
-                "whoever is on the way can read and change plain http; use https, or put -D{ALLOWED_URLS}=URL into KAFKA_OPTS"
+                "plain http can be intercepted and modified; use https, or add -D{ALLOWED_URLS}=URL to \
+                 KAFKA_OPTS"
             );
             return Err(wrong(key, problem));
         }
@@ -88,7 +89,7 @@ impl Web {
         };
         self.client.send(&request).map_err(|error| match error {
             Error::Transfer(_) => {
-                LoginError::Unreachable(format!("no answer from {}: {error}", self.address()))
+                LoginError::Unreachable(format!("no response from {}: {error}", self.address()))
             }
             _ => LoginError::Refused(format!("request to {} failed: {error}", self.address())),
         })

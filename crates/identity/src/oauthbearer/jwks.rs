@@ -112,7 +112,7 @@ impl KeySet {
         let json: Value = serde_json::from_slice(bytes).unwrap_or_default();
         let keys = json["keys"]
             .as_array()
-            .ok_or("the URL gives no JSON with a list of `keys`")?;
+            .ok_or("invalid JWKS: expected JSON with a `keys` array")?;
         Ok(KeySet(keys.iter().filter_map(Key::read).collect()))
     }
 

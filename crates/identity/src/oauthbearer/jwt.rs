@@ -10,7 +10,7 @@ use crate::fresh::Fresh;
 use crate::settings::{SettingError, Settings, is_true, list, number, text, wrong};
 
 const TOKEN_BYTES_MAX: usize = 65_536;
-const MALFORMED: &str = "the token is no signed JWT";
+const MALFORMED: &str = "the token is not a signed JWT";
 
 fn object(part: &str) -> Option<Value> {
     serde_json::from_slice(&URL_SAFE_NO_PAD.decode(part).ok()?)
@@ -30,25 +30,26 @@ pub(super) fn stated_end_ms(token: &str) -> Option<i64> {
 /// The claims of a token that one of the keys has signed. They are not parsed before that is known.
 pub(super) fn verified_claims(token: &str, keys: &Fresh<KeySet>) -> Result<Value, &'static str> {
     if token.len() > TOKEN_BYTES_MAX {
-        return Err("the token has more than 64 KiB");
+        return Err("the token is larger than 64 KiB");
     }
     let (signed, signature) = token.rsplit_once('.').ok_or(MALFORMED)?;
     let (header, claims) = signed.split_once('.').ok_or(MALFORMED)?;
     let header = object(header).ok_or(MALFORMED)?;
     if header.get("crit").is_some() {
-        return Err("the token has a critical header, and none is understood");
+        return Err("the token has an unsupported `crit` header");
     }
     let signature = URL_SAFE_NO_PAD.decode(signature).map_err(|_| MALFORMED)?;
     match keys.get().verify(&header, signed.as_bytes(), &signature) {
         Ok(()) => object(claims).ok_or(MALFORMED),
         Err(Unsigned::Algorithm) => {
-            Err("the token's algorithm is none of RS256, RS384, RS512, PS256, PS384, PS512, ES256, ES384")
+            Err("unsupported token algorithm; expected RS256, RS384, RS512, PS256, PS384, PS512, ES256 \
+                 or ES384")
         }
         Err(Unsigned::UnknownKey) => {
             keys.hurry();
-            Err("the token's key is not in the key set, which will be loaded again")
+            Err("the token's signing key is not in the JWKS; a refresh is scheduled")
         }
-        Err(Unsigned::Signature) => Err("the token's signature is wrong"),
+        Err(Unsigned::Signature) => Err("the token's signature is invalid"),
     }
 }
 
@@ -68,7 +69,7 @@ impl Expected {
             let waiver = format!("sasl.oauthbearer.allow.unverified.{what}");
             if is_missing && !is_true(settings, &waiver) {
                 let problem = format!(
-                    "without it tokens that were made for others would be taken; set it, or {waiver}=true"
+                    "required to reject tokens issued for other services; set it, or set {waiver}=true"
                 );
                 return Err(wrong(&format!("sasl.oauthbearer.expected.{what}"), problem));
             }
@@ -84,7 +85,7 @@ impl Expected {
 
     pub(super) fn judge(&self, claims: &Value, now_ms: i64) -> Result<Authenticated, &'static str> {
         if self.issuer.as_ref().is_some_and(|it| claims["iss"] != *it) {
-            return Err("the token's issuer is not sasl.oauthbearer.expected.issuer");
+            return Err("the token's issuer does not match sasl.oauthbearer.expected.issuer");
         }
         let named = claims["aud"]
             .as_array()
@@ -95,10 +96,10 @@ impl Expected {
                 .iter()
                 .any(|ours| named.iter().any(|it| it == ours))
         {
-            return Err("the token names none of sasl.oauthbearer.expected.audience");
+            return Err("the token's audience does not match sasl.oauthbearer.expected.audience");
         }
-        time_ms(&claims["iat"]).ok_or("the token does not say when it was issued")?;
-        let ends_ms = time_ms(&claims["exp"]).ok_or("the token does not say when it expires")?;
+        time_ms(&claims["iat"]).ok_or("the token has no valid `iat` claim")?;
+        let ends_ms = time_ms(&claims["exp"]).ok_or("the token has no valid `exp` claim")?;
         let last_ms = ends_ms.saturating_add(self.skew_ms);
         if now_ms >= last_ms {
             return Err("the token has expired");
@@ -111,7 +112,7 @@ impl Expected {
         let name = name.filter(|it| !it.trim().is_empty() && !it.contains(char::is_control));
         Ok(Authenticated {
             name: name
-                .ok_or("the token has no name in the claim of sasl.oauthbearer.sub.claim.name")?
+                .ok_or("the token has no valid subject claim (sasl.oauthbearer.sub.claim.name)")?
                 .to_owned(),
             by_token: false,
             // A session does not end before it begins.

@@ -26,7 +26,7 @@ fn check_class(settings: Settings<'_>, key: &str, known: &[&str]) -> Result<(), 
         Some(name) if known.contains(&name) => Ok(()),
         _ => Err(wrong(
             key,
-            format!("no Java classes are loaded, and `{class}` is not built in; remove the key"),
+            format!("`{class}` is not built in, and custom Java classes are not supported; remove the key"),
         )),
     }
 }

@@ -35,12 +35,12 @@ impl Server {
         check_class(settings, "sasl.oauthbearer.jwt.validator.class", &validators)?;
         let url = text(settings, URL).ok_or_else(|| {
             let why = match jaas_option("unsecuredLoginStringClaim_sub") {
-                Some(_) => "the unsecured tokens of the JAAS entry are never taken",
-                None => "no token could be checked without it",
+                Some(_) => "unsecured tokens, as configured in the JAAS entry, are not supported",
+                None => "required to verify tokens",
             };
             wrong(
                 URL,
-                format!("{why}; set it to where the provider's keys are, https: or file:"),
+                format!("{why}; set it to the https or file URL of the identity provider's JWKS"),
             )
         })?;
         let expected = Arc::new(Expected::read(settings)?);
@@ -87,9 +87,9 @@ fn fetch(endpoint: &Endpoint) -> Result<Vec<u8>, String> {
             match answer.status {
                 200 => text::decode(&answer.body)
                     .map(|it| it.into_owned().into_bytes())
-                    .map_err(|error| format!("cannot read the keys from {}: {error}", web.address())),
+                    .map_err(|error| format!("cannot read the JWKS from {}: {error}", web.address())),
                 status => Err(format!(
-                    "{} answers the request for keys with status {status}",
+                    "JWKS request to {} failed with status {status}",
                     web.address()
                 )),
             }
@@ -113,7 +113,7 @@ fn first_keys(endpoint: &Endpoint, pace: Pace) -> Result<KeySet, String> {
     let keys = KeySet::read(&bytes)?;
     if keys.is_empty() {
         return Err(
-            "the set has no key for signatures by RSA of 2048 bits or more, P-256 or P-384".to_owned(),
+            "the JWKS has no supported signing key (RSA with 2048 bits or more, P-256 or P-384)".to_owned(),
         );
     }
     Ok(keys)
@@ -131,18 +131,19 @@ impl ServerExchange for Exchange {
         let refusal = |told: &str, reason: &str| Refusal {
             told: told.to_owned(),
             reason: reason.to_owned(),
+            user: None,
         };
         if let Some(reason) = self.refused {
             return Err(refusal(INVALID_TOKEN, reason));
         }
         let Some((acts_as, token)) = first_message(message) else {
-            let reason = "the first message is not OAUTHBEARER's";
+            let reason = "malformed OAUTHBEARER initial response";
             return Err(refusal(&format!("Authentication failed: {reason}"), reason));
         };
         match verified_claims(token, &self.keys).and_then(|claims| self.expected.judge(&claims, now_ms)) {
             Ok(who) if acts_as.is_empty() || acts_as == who.name => Ok(ServerStep::Done(Vec::new(), who)),
             Ok(_) => {
-                let reason = "the authorization id is not the token's principal";
+                let reason = "the authorization id does not match the token's principal";
                 Err(refusal(&format!("Authentication failed: {reason}"), reason))
             }
             Err(reason) => {

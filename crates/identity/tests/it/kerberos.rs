@@ -202,12 +202,12 @@ fn keys_of_every_type_log_in_at_home_and_abroad() {
     assert!(
         log_in(&client, "host1", &kdc.server("kafka/host0"))
             .unwrap_err()
-            .contains("no key of this listener")
+            .contains("this listener has no key")
     );
     assert!(
         log_in(&client, "nowhere", &kdc.server("*"))
             .unwrap_err()
-            .contains("does not know the service")
+            .contains("server not found in the Kerberos database")
     );
 }
 
@@ -301,7 +301,7 @@ fn a_short_host_name_and_a_keytab_in_another_case_log_in() {
     kdc.admin("HOME", "addprinc -randkey krbtgt/UNLISTED@HOME");
     let error = log_in(&client, "host.unlisted", &server).unwrap_err();
     assert!(
-        error.contains("UNLISTED, and DNS SRV records are not queried"),
+        error.contains("UNLISTED under [realms], and DNS SRV lookup is not supported"),
         "{error}"
     );
 }

@@ -155,14 +155,14 @@ fn cve_2026_33557_a_token_that_the_provider_has_not_signed_is_refused() {
         ),
         (
             signed(&json!({"alg": "ES256", "kid": "one"}), &claims()),
-            "not in the key set",
+            "not in the JWKS",
         ),
         (
             signed(&json!({"alg": "RS256", "crit": ["b64"]}), &claims()),
-            "critical",
+            "`crit` header",
         ),
-        (token("enc", &claims()), "not in the key set"),
-        (token("pss", &claims()), "not in the key set"),
+        (token("enc", &claims()), "not in the JWKS"),
+        (token("pss", &claims()), "not in the JWKS"),
         ("a".repeat(70_000), "64 KiB"),
     ] {
         assert!(show(&server, &token).unwrap_err().contains(reason), "{reason}");
@@ -230,7 +230,7 @@ fn cve_2025_27817_a_url_reveals_no_file_and_leads_nowhere_else() {
             &provider.url,
             &[("org.apache.kafka.sasl.oauthbearer.allowed.urls", &url)]
         )
-        .contains("not among")
+        .contains("not listed")
     );
     assert!(problem(&provider.url.replace("localhost", "127.0.0.1"), &[]).contains("certificate"));
     provider.answer(&format!("302 Found\r\nLocation: {}", target.url), "");

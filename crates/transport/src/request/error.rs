@@ -10,7 +10,7 @@ use wire::{DecodeError, EncodeError};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RequestError {
     /// There is no connection, or it ended with requests on it unanswered: nobody knows what became of those.
-    #[error("the connection to {address} ended: {reason}")]
+    #[error("connection to {address} failed: {reason}")]
     Disconnected {
         /// The peer's address.
         address: Arc<str>,
@@ -18,7 +18,7 @@ pub enum RequestError {
         reason: Arc<str>,
     },
     /// The answer did not come in time. The connection is given up.
-    #[error("{api} at {address} took longer than {} ms", .after.as_millis())]
+    #[error("{api} request to {address} timed out after {} ms", .after.as_millis())]
     TimedOut {
         /// The API's name.
         api: &'static str,
@@ -28,7 +28,7 @@ pub enum RequestError {
         after: Duration,
     },
     /// Both sides have no version of an API in common.
-    #[error("the node at {address} does not serve {api} at a version this one speaks")]
+    #[error("the node at {address} supports no compatible version of {api}")]
     UnsupportedApi {
         /// The peer's address.
         address: Arc<str>,
@@ -37,7 +37,7 @@ pub enum RequestError {
     },
     /// The peer answered the first question of a connection, which versions it serves, with an error:
     /// `REBOOTSTRAP_REQUIRED` when it is not the node that was expected there.
-    #[error("the node at {address} does not say what it serves: {code}")]
+    #[error("ApiVersions request to {address} failed: {code}")]
     Refused {
         /// The peer's address.
         address: Arc<str>,
@@ -53,7 +53,7 @@ pub enum RequestError {
         reason: Arc<str>,
     },
     /// An answer that is not what the protocol says.
-    #[error("{api} answered what cannot be read: {error}")]
+    #[error("malformed {api} response: {error}")]
     Malformed {
         /// The API's name.
         api: &'static str,
@@ -61,7 +61,7 @@ pub enum RequestError {
         error: DecodeError,
     },
     /// A request that has no form on the wire.
-    #[error("{api} cannot be sent: {error}")]
+    #[error("cannot encode {api} request: {error}")]
     Unencodable {
         /// The API's name.
         api: &'static str,

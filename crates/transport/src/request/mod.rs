@@ -105,7 +105,7 @@ impl RequestConnection {
 
     /// Ends it for all who hold it; those who wait for answers are told.
     pub fn close(&self) {
-        self.shared.ending.call("it was closed on this side");
+        self.shared.ending.call("closed locally");
     }
 
     /// What the peer serves.
@@ -302,7 +302,7 @@ impl Shared {
 
     /// Gives the connection up: what comes behind an overdue answer is not to be waited for either.
     fn overdue<R: Request>(&self, timeout: Duration) -> RequestError {
-        self.ending.call("a request was not answered in time");
+        self.ending.call("a request timed out");
         RequestError::TimedOut {
             api: R::API_KEY.name(),
             address: self.address.clone(),
@@ -317,6 +317,6 @@ impl Shared {
     }
 
     fn ended(&self) -> RequestError {
-        RequestError::disconnected(&self.address, "it was closed")
+        RequestError::disconnected(&self.address, "the connection is closed")
     }
 }

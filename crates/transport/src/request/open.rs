@@ -108,9 +108,9 @@ impl OpenOptions {
         let deadline = Instant::now() + self.connection_setup_timeout;
         let found = match timeout_at(deadline, self.look_up(address)).await {
             Ok(found) => found.map_err(|error| error.to_string())?,
-            Err(_) => return Err("its name was not looked up in time".to_owned()),
+            Err(_) => return Err("DNS lookup timed out".to_owned()),
         };
-        let mut reason = "its name has no address".to_owned();
+        let mut reason = "the host name resolves to no address".to_owned();
         for (tried, socket_address) in found.iter().enumerate() {
             // One that never answers leaves time for those behind it.
             let others = u32::try_from(found.len() - tried).unwrap_or(u32::MAX);
@@ -121,7 +121,7 @@ impl OpenOptions {
                     Err(error) => error.to_string(),
                 },
                 Ok(Err(error)) => error.to_string(),
-                Err(_) => "it was not established in time".to_owned(),
+                Err(_) => "connection setup timed out".to_owned(),
             };
         }
         Err(reason)

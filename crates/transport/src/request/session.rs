@@ -140,7 +140,7 @@ impl Session {
             let answer = self.ask(connection, &request, self.version).await?;
             if answer.error_code != 0 {
                 let told = answer.error_message.as_deref().filter(|told| !told.is_empty());
-                return Err(self.refused(told.unwrap_or("the credentials are not taken")));
+                return Err(self.refused(told.unwrap_or("the credentials were rejected")));
             }
             let stepping = spawn_blocking(move || (exchange.step(&answer.auth_bytes), exchange));
             let (next, back) = stepping.await.map_err(|error| self.lost(error))?;
@@ -149,7 +149,7 @@ impl Session {
                 None => return Ok(Term::new(sent, answer.session_lifetime_ms)),
             }
         }
-        Err(self.refused("the exchange has no end"))
+        Err(self.refused("the SASL exchange exceeded the maximum number of steps"))
     }
 
     async fn shake_hands(&self, connection: &mut FramedConnection) -> Result<(), RequestError> {
@@ -163,14 +163,14 @@ impl Session {
             Some(ErrorCode::UnsupportedSaslMechanism) => {
                 let enabled: Vec<&str> = answer.mechanisms.iter().map(|name| &**name).collect();
                 format!(
-                    "{mechanism} is not enabled there; set sasl.mechanism to one of [{}]",
+                    "{mechanism} is not enabled on the listener; set sasl.mechanism to one of [{}]",
                     enabled.join(", ")
                 )
             }
             Some(ErrorCode::IllegalSaslState) => {
-                "it expects no login; set security.protocol to that of its listener".to_owned()
+                "the listener does not use SASL; set security.protocol to match it".to_owned()
             }
-            _ => format!("it answers the handshake with the error {}", answer.error_code),
+            _ => format!("SaslHandshake failed with error code {}", answer.error_code),
         };
         Err(self.refused(&reason))
     }
@@ -184,7 +184,7 @@ impl Session {
         connection.enqueue(encode(&self.client_id, CORRELATION_ID, request, version)?);
         let frame = connection.next_frame().await.map_err(|error| self.lost(error))?;
         if !frame.starts_with(&CORRELATION_ID.to_be_bytes()) {
-            return Err(self.lost("an answer came that was not asked for"));
+            return Err(self.lost("received an unexpected response"));
         }
         read_body::<R>(frame, version)
     }

@@ -112,7 +112,7 @@ impl Task {
                     let Some(mut outgoing) = outgoing else {
                         // The last handle is gone: what was cast still leaves.
                         let _ = tokio::time::timeout(self.flush_timeout, self.connection.flush()).await;
-                        break "it is not used any more".to_owned();
+                        break "the connection is no longer in use".to_owned();
                     };
                     let lasts = self.session.as_ref().is_none_or(|it| it.lasts(self.answered_by));
                     // Boxed, so that no connection carries the room for it.
@@ -179,7 +179,7 @@ impl Task {
         while let Some(answered_by) = self.answered_by {
             // Callers end the connection at their deadlines, unless they have left.
             let frame = timeout_at(answered_by + self.flush_timeout, self.connection.next_frame()).await;
-            let frame = frame.map_err(|_| "a request was not answered in time")?;
+            let frame = frame.map_err(|_| "a request timed out")?;
             self.answer(frame.map_err(|error| error.to_string())?)?;
         }
         Ok(())
@@ -187,14 +187,14 @@ impl Task {
 
     fn answer(&mut self, frame: Bytes) -> Result<(), String> {
         let Some((expected, reply)) = self.waiting.pop_front() else {
-            return Err("an answer came that was not asked for".to_owned());
+            return Err("received an unexpected response".to_owned());
         };
         if self.waiting.is_empty() {
             self.answered_by = None;
         }
         let answered = frame.first_chunk().map(|id| i32::from_be_bytes(*id));
         if answered != Some(expected) {
-            return Err(format!("answer {answered:?} came where {expected} was due"));
+            return Err(format!("correlation id mismatch: expected {expected}, got {answered:?}"));
         }
         // A caller that gave up does not mind.
         let _ = reply.send(Ok(frame));

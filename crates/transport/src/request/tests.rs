@@ -90,7 +90,7 @@ async fn an_overdue_answer_ends_the_connection_for_all_who_wait_behind_it() {
     assert!(
         error
             .to_string()
-            .ends_with("ended: a request was not answered in time"),
+            .ends_with("failed: a request timed out"),
         "{error}"
     );
 }
@@ -127,7 +127,7 @@ async fn all_addresses_of_a_name_are_tried() {
     let nowhere = RequestConnection::open("node:9092", &options).await.unwrap_err();
     assert_eq!(
         nowhere.to_string(),
-        "the connection to node:9092 ended: its name has no address"
+        "connection to node:9092 failed: the host name resolves to no address"
     );
     *ADDRESSES.lock().unwrap() = vec![closed, peer.address];
     let connection = RequestConnection::open("node:9092", &options).await.unwrap();

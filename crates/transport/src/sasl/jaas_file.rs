@@ -38,10 +38,10 @@ pub(super) fn named_in(environment: Settings<'_>) -> Result<Sections, SettingErr
     let content = text::read(&path, BYTES_MAX).map_err(|error| {
         wrong(
             variable,
-            format!("it names {path}, which cannot be read: {}", error.cause),
+            format!("cannot read the JAAS file {path}: {}", error.cause),
         )
     })?;
     // Concatenated files have a byte order mark at the start of a later line.
     Sections::parse(&content.replace("\n\u{feff}", "\n"))
-        .map_err(|error| wrong(variable, format!("it names {path}, where {error}")))
+        .map_err(|error| wrong(variable, format!("invalid JAAS file {path}: {error}")))
 }

@@ -109,7 +109,7 @@ impl Login {
             Mechanism::Scram(login) => {
                 let mut random = [0; 24];
                 getrandom::fill(&mut random).map_err(|error| {
-                    LoginError::Unreachable(format!("the system gives no random numbers: {error}"))
+                    LoginError::Unreachable(format!("cannot get random bytes from the operating system: {error}"))
                 })?;
                 Box::new(ScramClient::new(login.clone(), Nonce::new(random)))
             }
@@ -135,7 +135,8 @@ fn provider_ca(settings: Settings<'_>, key: &str) -> Option<String> {
 
 fn unknown_mechanism(name: &str) -> SettingError {
     let problem =
-        format!("it is {name}, and must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI");
+        format!("unsupported mechanism {name}; expected PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER \
+             or GSSAPI");
     wrong(MECHANISM, problem)
 }
 
@@ -169,7 +170,7 @@ fn entry(
             true => Ok(Some(entry)),
             false => Err(wrong(
                 JAAS,
-                format!("{MECHANISM} is {mechanism}, so it must begin with {module}"),
+                format!("it must start with {module} because {MECHANISM} is {mechanism}"),
             )),
         };
     }
@@ -214,7 +215,7 @@ fn name_and_password(
                     .all(|key| given(settings, key).is_none())
             }) {
                 problem = format!(
-                    "{problem}; the JAAS file {} has no such entry in a section {SECTION}",
+                    "{problem}; the JAAS file {} has no such entry in section {SECTION}",
                     path.display()
                 );
             }

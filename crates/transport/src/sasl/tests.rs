@@ -115,7 +115,7 @@ fn the_ca_of_the_token_endpoint_is_read_under_librdkafkas_name() {
     ];
     let with = |ca| read(&[&settings[..], &[("https.ca.location", ca)]].concat(), "");
     let told = with("/no/such/file").unwrap_err().to_string();
-    assert!(told.contains("cannot be read"), "{told}");
+    assert!(told.contains("cannot read the JAAS file"), "{told}");
     assert!(with("probe").is_ok());
 }
 

@@ -37,7 +37,7 @@ impl Acceptor {
         let missing = || {
             wrong(
                 "ssl.keystore.location",
-                "a listener with TLS needs a key and its certificate",
+                "a TLS listener requires a private key and certificate",
             )
         };
         let own = identity(settings).and_then(|own| own.ok_or_else(missing));
@@ -137,7 +137,7 @@ fn clients(settings: Settings<'_>) -> Result<Option<Arc<OfClients>>, SettingErro
     let missing = || {
         wrong(
             "ssl.truststore.location",
-            "ssl.client.auth needs a truststore that says who may issue clients' certificates",
+            "ssl.client.auth requires a truststore to verify client certificates",
         )
     };
     let trust = Trust::new(trusted.ok_or_else(missing)?, crls);

@@ -40,7 +40,7 @@ impl Connector {
             Some(_) => {
                 return Err(wrong(
                     HOSTS,
-                    "it must be https, or empty for no check of the host's name",
+                    "it must be https, or empty to disable host name verification",
                 ));
             }
         };
@@ -105,7 +105,7 @@ impl Connector {
             .next()
             .unwrap_or_default();
         let name = ServerName::try_from(bare.to_owned())
-            .map_err(|_| HandshakeError::Refused(format!("no certificate can be for the host {host:?}")))?;
+            .map_err(|_| HandshakeError::Refused(format!("{host:?} is not a valid TLS server name")))?;
         shake_hands(
             UnbufferedClientConnection::new(self.config.clone(), name)?,
             socket,

@@ -26,13 +26,13 @@ const LINGER: Duration = Duration::from_secs(1);
 #[derive(Debug, thiserror::Error)]
 pub enum HandshakeError {
     /// The first bytes are of another protocol.
-    #[error("the peer does not speak TLS here; see that security.protocol is that of the listener")]
+    #[error("the peer is not using TLS; check that security.protocol matches the listener")]
     NotTls,
     /// The peer left.
-    #[error("the peer closed the connection during the handshake of TLS; is that a listener with TLS?")]
+    #[error("the peer closed the connection during the TLS handshake; check that the listener uses TLS")]
     Closed,
     /// One side does not take the other: trying again changes nothing.
-    #[error("the handshake of TLS failed: {0}")]
+    #[error("TLS handshake failed: {0}")]
     Refused(String),
     /// The network failed.
     #[error(transparent)]
@@ -168,7 +168,7 @@ pub(super) async fn shake_hands(
                 Some(length) if length <= unseen.len() => break length,
                 _ if total >= BYTES_MAX => {
                     return Err(HandshakeError::Refused(format!(
-                        "it has more than {BYTES_MAX} bytes"
+                        "the handshake exceeds the limit of {BYTES_MAX} bytes"
                     )));
                 }
                 _ => {}

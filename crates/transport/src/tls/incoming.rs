@@ -149,7 +149,7 @@ impl Incoming {
                     let is_refused = matches!(description, 40..=46 | 48 | 49 | 51 | 116);
                     self.shared.is_refused.store(is_refused, Ordering::Relaxed);
                     return Err(io::Error::other(format!(
-                        "the peer ended TLS with the alert {other:?}"
+                        "received TLS alert {other:?} from the peer"
                     )));
                 }
             },
@@ -206,7 +206,7 @@ impl Incoming {
         self.shared.last_alert.store(alert.into(), Ordering::Relaxed);
         io::Error::new(
             io::ErrorKind::InvalidData,
-            format!("a record of TLS is refused: {alert:?}"),
+            format!("invalid TLS record: {alert:?}"),
         )
     }
 }

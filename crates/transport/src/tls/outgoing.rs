@@ -90,7 +90,7 @@ impl Outgoing {
         if is_used_up || self.shared.owes_keys.swap(false, Ordering::Relaxed) {
             if !self.keys.is_tls13 {
                 return Err(io::Error::other(
-                    "the keys of TLS 1.2 are used up; TLS 1.3 would renew them",
+                    "the TLS 1.2 session reached its key usage limit; use TLS 1.3, which updates keys",
                 ));
             }
             end = self.seal_small(HANDSHAKE, &[KEY_UPDATE, 0, 0, 1, 0], batch)?;
@@ -142,7 +142,7 @@ impl Outgoing {
 }
 
 fn unsealed() -> io::Error {
-    io::Error::other("a record of TLS cannot be sealed")
+    io::Error::other("cannot encrypt a TLS record")
 }
 
 fn write(socket: &TcpStream, bytes: &[u8]) -> io::Result<usize> {

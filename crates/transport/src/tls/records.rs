@@ -114,7 +114,7 @@ impl Keys {
         version: ProtocolVersion,
         (sequence, secrets): (u64, ConnectionTrafficSecrets),
     ) -> io::Result<Keys> {
-        let unknown = || io::Error::other("TLS has agreed on keys of an unknown kind");
+        let unknown = || io::Error::other("TLS negotiated an unsupported cipher");
         let (algorithm, key, iv, told_nonce) = match &secrets {
             ConnectionTrafficSecrets::Aes128Gcm { key, iv } => (&aead::AES_128_GCM, key, iv, 8),
             ConnectionTrafficSecrets::Aes256Gcm { key, iv } => (&aead::AES_256_GCM, key, iv, 8),

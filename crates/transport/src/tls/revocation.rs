@@ -33,7 +33,7 @@ struct Crl {
 impl Crl {
     fn parse(der: CertificateRevocationListDer<'static>) -> Result<Crl, String> {
         let parsed = OwnedCertRevocationList::from_der(&der).map_err(|error| {
-            format!("a CRL cannot be used ({error}); it must be a full CRL of version 2, with a CRL number")
+            format!("invalid CRL ({error}); it must be a full version 2 CRL with a CRL number")
         })?;
         Ok(Crl {
             der,
@@ -76,7 +76,7 @@ impl Crls {
             return Ok(Crls::default());
         };
         let bytes =
-            read_file(&path).map_err(|error| wrong(KEY, format!("the file cannot be read: {error}")))?;
+            read_file(&path).map_err(|error| wrong(KEY, format!("cannot read the file: {error}")))?;
         Crls::parse(bytes).map_err(|problem| wrong(KEY, problem))
     }
 
@@ -93,7 +93,7 @@ impl Crls {
                     "the file is neither PEM nor exactly one CRL in DER; it may be truncated".to_owned(),
                 );
             }
-            (false, _) => pem_blocks(bytes).ok_or("the file has a damaged PEM block")?,
+            (false, _) => pem_blocks(bytes).ok_or("the file has a malformed PEM block")?,
         };
         if all.is_empty() {
             return Err("the file has no CRL; it must be PEM or DER".to_owned());

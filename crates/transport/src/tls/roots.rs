@@ -26,7 +26,7 @@ pub(super) fn of_system(environment: Settings<'_>) -> Result<Vec<CertificateDer<
         (None, Some(_)) => Vec::new(),
         (Some(path), _) => of_file(Path::new(path), Peer::Server).map_err(|problem| wrong(FILE, problem))?,
     };
-    let mut problem = "it has no PEM certificate to trust".to_owned();
+    let mut problem = "no PEM certificates found".to_owned();
     for directory in directories.iter().flat_map(std::env::split_paths) {
         let found = load_certs_from_paths(None, Some(&directory));
         problem = found.errors.first().map_or(problem, ToString::to_string);
@@ -43,7 +43,7 @@ pub(super) fn of_directory(directory: &Path, peer: Peer) -> Result<Vec<Certifica
     let listed = directory
         .read_dir()
         .and_then(|all| all.take(FILES_MAX + 1).map(|it| Ok(it?.path())).collect());
-    let mut paths: Vec<PathBuf> = listed.map_err(|error| format!("the directory cannot be read: {error}"))?;
+    let mut paths: Vec<PathBuf> = listed.map_err(|error| format!("cannot read the directory: {error}"))?;
     if paths.len() > FILES_MAX {
         return Err(format!(
             "the directory has more than the limit of {FILES_MAX} files"

@@ -26,14 +26,14 @@ pub struct SelfMade {
 
 /// No certificate could be made.
 #[derive(Debug, thiserror::Error)]
-#[error("no certificate can be made for these hosts: {0}")]
+#[error("cannot generate a certificate for these hosts: {0}")]
 pub struct SelfMadeError(String);
 
 /// Makes an authority, and by it a certificate of ten years for these names and addresses.
 pub fn self_made(hosts: &[String]) -> Result<SelfMade, SelfMadeError> {
     let first = hosts
         .first()
-        .ok_or_else(|| SelfMadeError("there is none".to_owned()))?;
+        .ok_or_else(|| SelfMadeError("no host was given".to_owned()))?;
     make(first, hosts).map_err(|error| SelfMadeError(error.to_string()))
 }
 

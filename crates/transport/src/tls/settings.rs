@@ -58,7 +58,7 @@ pub(super) fn offer(
     if versions.is_empty() {
         return Err(wrong(
             "ssl.enabled.protocols",
-            "it must have TLSv1.3 or TLSv1.2; nothing older is spoken",
+            "it must include TLSv1.3 or TLSv1.2; older versions are not supported",
         ));
     }
     let mut cipher_suites = match text(settings, "ssl.cipher.suites") {
@@ -71,7 +71,7 @@ pub(super) fn offer(
         let all = suites::all().each_ref().map(suites::java_name).join(", ");
         return Err(wrong(
             "ssl.cipher.suites",
-            format!("it must have one for an enabled protocol among {all}"),
+            format!("it must include a cipher suite for an enabled protocol; supported: {all}"),
         ));
     }
     Ok((
@@ -86,7 +86,7 @@ pub(super) fn offer(
 /// A pipe or a device would never end. The error omits the path, which may be a key that was set in the wrong place.
 pub(super) fn read_file(path: impl AsRef<Path>) -> Result<Vec<u8>, String> {
     if path.as_ref().metadata().is_ok_and(|it| !it.is_file()) {
-        return Err("it is not a file".to_owned());
+        return Err("not a regular file".to_owned());
     }
     text::read_bytes(path, STORE_BYTES_MAX).map_err(|error| error.cause.to_string())
 }
@@ -120,7 +120,7 @@ fn store(
 /// The value names a file, or is PEM itself.
 fn load(key: &str, value: String, passwords: Passwords<'_>, peer: Peer) -> Result<Store, SettingError> {
     let bytes = match key.ends_with(".location") {
-        true => read_file(&value).map_err(|error| wrong(key, format!("the file cannot be read: {error}")))?,
+        true => read_file(&value).map_err(|error| wrong(key, format!("cannot read the file: {error}")))?,
         false => value.into_bytes(),
     };
     read_store_for(&bytes, passwords, peer).map_err(|error| wrong(key, error.to_string()))
@@ -158,7 +158,7 @@ pub(super) fn trusted(
     };
     match trusted.iter().any(|der| Certificate::parse(der).is_some()) {
         true => Ok(Some(trusted)),
-        false => Err(wrong(key, "it has no certificate to trust")),
+        false => Err(wrong(key, "no trusted certificates found")),
     }
 }
 
@@ -188,7 +188,7 @@ pub(super) fn identity(settings: Settings<'_>) -> Result<Option<Identity>, Setti
         (None, Some((name, _))) => {
             return Err(wrong(
                 name,
-                "its key is missing; set ssl.keystore.key or ssl.key.location",
+                "the private key is missing; set ssl.keystore.key or ssl.key.location",
             ));
         }
         (Some(alone), None) => alone,
@@ -209,7 +209,7 @@ pub(super) fn identity(settings: Settings<'_>) -> Result<Option<Identity>, Setti
 }
 
 fn assemble(store: &Store) -> Result<Identity, &'static str> {
-    let key = store.keys.first().ok_or("it has no private key")?;
+    let key = store.keys.first().ok_or("no private key found")?;
     let parsed = store
         .certificates
         .iter()
@@ -222,8 +222,9 @@ fn assemble(store: &Store) -> Result<Identity, &'static str> {
         fits.then(|| (signer, *der, certificate.clone()))
     });
     let (signer, der, certificate) = own.ok_or(match loaded {
-        Some(_) => "the certificate of its key is missing",
-        None => "its key must be RSA of 2048 to 4096 bits, EC on P-256 or P-384, or Ed25519, and have its certificate",
+        Some(_) => "no certificate matches the private key",
+        None => "the private key must be RSA (2048 to 4096 bits), EC (P-256 or P-384) or Ed25519, and \
+             have a matching certificate",
     })?;
     Ok(Identity {
         key: Arc::new(CertifiedKey::new(chain((der, &certificate), &rest), signer)),

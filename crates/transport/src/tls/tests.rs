@@ -134,23 +134,23 @@ fn every_mistake_is_told_under_its_key_and_without_a_secret() {
     let cases: [(Pairs<'_>, &str); 8] = [
         (
             &[store("openssl.p12"), (OF_STORE.0, "hush")],
-            "password of the store",
+            "store password is incorrect",
         ),
         (
             &[store("keytool.jks"), (OF_STORE.0, "hush")],
-            "password of the store",
+            "store password is incorrect",
         ),
         (
             &[store("keytool.jks"), OF_STORE, (OF_KEY.0, "hush")],
             "set ssl.key.password",
         ),
-        (&[store("."), REQUIRED], "needs a truststore"),
+        (&[store("."), REQUIRED], "requires a truststore"),
         (&[store("authority.pem")], "no private key"),
         (
             &[NODE[0], (NODE[1].0, "alice.pem")],
-            "certificate of its key is missing",
+            "no certificate matches the private key",
         ),
-        (&[("ssl.enabled.protocols", "TLSv1,TLSv1.1")], "nothing older"),
+        (&[("ssl.enabled.protocols", "TLSv1,TLSv1.1")], "older versions are not supported"),
         (
             &[("ssl.cipher.suites", "TLS_RSA_WITH_AES_128_CBC_SHA")],
             "TLS_AES_128_GCM_SHA256",

@@ -13,25 +13,25 @@ pub const BROKER_DRAIN: &str = "broker.drain.enable";
 
 broker_keys! {
     "balancer.delay.ms" Long "300000", at_least(0), ClusterWide,
-        "For how long a cluster has to be uneven, with all brokers there and all replicas in sync, before the balancer begins by itself. Draining and slow disks do not wait for it. Gracchus's own.";
+        "How long the cluster must be imbalanced, with all brokers online and all replicas in sync, before automatic balancing starts. The delay does not apply to draining or to slow disks. Gracchus-specific.";
     "balancer.enable" Boolean "true", ANY, ClusterWide,
-        "Whether the balancer evens the cluster out by itself, and takes leaderships from slow disks. Draining, and balancing that somebody asks for, go on without it. Gracchus's own.";
+        "Whether the balancer automatically balances the cluster and moves leadership away from brokers with slow disks. Draining and manually requested balancing work regardless. Gracchus-specific.";
     "balancer.excluded.topics" List "", ANY, ClusterWide,
-        "Topics that are not moved to make the cluster even; a name that ends in * stands for all that begin so. They do leave a broker that is drained. Gracchus's own.";
+        "Topics that the balancer does not reassign to balance the cluster. A name ending in * matches a prefix. Their replicas are still moved off a draining broker. Gracchus-specific.";
     "balancer.max.concurrent.moves" Int "32", between(1, 1000), ClusterWide,
-        "How many replicas the balancer moves at a time. Gracchus's own.";
+        "The maximum number of replicas that the balancer reassigns concurrently. Gracchus-specific.";
     "balancer.requested" Boolean "false", ANY, ClusterWide,
-        "Set for all brokers by `gracchus cluster balance`: the cluster is evened out now, and the balancer then removes this. Without effect in a file. Gracchus's own.";
+        "Requests immediate balancing. Set cluster-wide by `gracchus cluster balance` and removed by the balancer afterwards. Has no effect in a configuration file. Gracchus-specific.";
     "balancer.slow.brokers" List "", ANY, ClusterWide,
-        "Kept by the balancer: the brokers that lead nothing because their disks are slow. Without effect in a file. Gracchus's own.";
+        "The brokers that are excluded from leadership because their disks are slow. Maintained by the balancer. Has no effect in a configuration file. Gracchus-specific.";
     "balancer.slow.disk.ms" Long "100", at_least(0), ClusterWide,
-        "A broker gives its leaderships away when its syncs take at least this long, and five times as long as those of its peers, for half a minute. 0: never. Gracchus's own.";
+        "The fsync latency at which a disk counts as slow. Leadership moves off a broker whose latency is at least this value, and five times that of its peers, for 30 seconds. 0 disables the check. Gracchus-specific.";
     "balancer.tolerance.bytes" Long "1073741824", at_least(0), ClusterWide,
-        "By how many bytes a broker or a log directory may differ from its share, whatever balancer.tolerance.percent says. Gracchus's own.";
+        "The deviation in bytes from an even distribution that is always tolerated for a broker or log directory, regardless of balancer.tolerance.percent. Gracchus-specific.";
     "balancer.tolerance.percent" Int "10", between(0, 1000), ClusterWide,
-        "By how much a broker may differ from its share of replicas, leaders or bytes before the balancer begins by itself. Gracchus's own.";
+        "The percentage by which a broker's replicas, leaders or bytes may deviate from an even distribution before automatic balancing starts. Gracchus-specific.";
     "balancer.tolerance.replicas" Int "50", at_least(1), ClusterWide,
-        "By how many replicas or leaders a broker may differ from its share, whatever balancer.tolerance.percent says: small clusters are left alone. Gracchus's own.";
+        "The deviation in replicas or leaders from an even distribution that is always tolerated for a broker, regardless of balancer.tolerance.percent. This avoids automatic balancing in small clusters. Gracchus-specific.";
     "broker.drain.enable" Boolean "false", ANY, PerBroker,
-        "Set for one broker by `gracchus broker drain`: it gets no new replicas, and the balancer moves away those it has. Without effect in a file. Gracchus's own.";
+        "Whether the broker is draining: it receives no new replicas, and the balancer reassigns its existing ones. Set per broker by `gracchus broker drain`. Has no effect in a configuration file. Gracchus-specific.";
 }

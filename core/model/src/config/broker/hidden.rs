@@ -4,55 +4,55 @@ use super::super::row::*;
 
 broker_keys! {
     "allow.everyone.if.no.acl.found" Boolean "false", ANY, ReadOnly,
-        "Whether a resource that no ACL is about is open to everybody; else only to `super.users`.";
+        "Whether all principals may access a resource that has no ACLs. If false, only `super.users` may.";
     "controller.performance.always.log.threshold.ms" Long "2000", at_least(0), ReadOnly, LATER;
     "controller.performance.sample.period.ms" Long "60000", at_least(100), ReadOnly, LATER;
     "follower.replication.throttled.rate" Long "9223372036854775807", at_least(0), ClusterWide,
-        "The bytes a second that a broker fetches for the replicas in `follower.replication.throttled.replicas` that are not in sync.";
+        "The maximum rate, in bytes per second, at which a broker fetches for out-of-sync replicas listed in `follower.replication.throttled.replicas`.";
     "group.consumer.assignor.offload.enable" Boolean "true", ANY, ClusterWide, LATER;
     "group.consumer.regex.refresh.interval.ms" Int "600000", at_least(10_000), ReadOnly, LATER;
     "group.share.assignor.offload.enable" Boolean "true", ANY, ClusterWide, LATER;
     "group.share.dlq.manager.class.name" String "org.apache.kafka.server.share.dlq.DefaultShareGroupDLQManager", ANY, ReadOnly, LATER;
     "group.share.initialize.retry.interval.ms" Int "30000", at_least(1), ReadOnly, LATER;
     "group.share.persister.class.name" String "org.apache.kafka.server.share.persister.DefaultStatePersister", ANY, ReadOnly,
-        "For tests: empty, or `NoOpStatePersister` of the same package, keeps no state of share groups. No Java classes are loaded.";
+        "For tests: an empty value, or `NoOpStatePersister` in the default's package, disables persistence of share group state. Java classes are not loaded.";
     "group.streams.acceptable.recovery.lag" Long "10000", at_least(0), ReadOnly,
-        "A task is warmed up before it moves to a member that lacks more records of its state than this.";
+        "The maximum lag, in records, at which a member's copy of a task's state counts as caught up. With a larger lag, the task is warmed up before it moves to that member.";
     "group.streams.assignor.offload.enable" Boolean "true", ANY, ClusterWide, LATER;
     "group.streams.max.warmup.replicas" Int "20", at_least(0), ReadOnly,
-        "The highest `streams.num.warmup.replicas` that a group may be given.";
+        "The maximum value allowed for the group configuration `streams.num.warmup.replicas`.";
     "group.streams.min.task.offset.interval.ms" Int "15000", at_least(1), ReadOnly,
-        "The lowest `streams.task.offset.interval.ms` that a group may be given.";
+        "The minimum value allowed for the group configuration `streams.task.offset.interval.ms`.";
     "group.streams.num.warmup.replicas" Int "2", at_least(0), ReadOnly,
-        "How many tasks of a streams group are warmed up at a time. With 0 they move at once, as in Apache Kafka 4.4.0.";
+        "The maximum number of warm-up tasks in a streams group at a time. With 0, tasks move without warm-up, as in Apache Kafka 4.4.0.";
     "group.streams.task.offset.interval.ms" Int "60000", at_least(1), ReadOnly,
-        "How often members of a streams group say how far the state of their tasks is.";
+        "The interval at which members of a streams group report the changelog offsets of their tasks.";
     "internal.metadata.delete.delay.millis" Long "60000", ANY, ReadOnly, LATER;
     "internal.metadata.log.segment.bytes" Int NONE, ANY, ReadOnly, LATER;
     "internal.metadata.max.batch.size.in.bytes" Int "8388608", ANY, ReadOnly, LATER;
     "leader.replication.throttled.rate" Long "9223372036854775807", at_least(0), ClusterWide,
-        "The bytes a second that a broker sends from the replicas in `leader.replication.throttled.replicas` to followers that are not in sync.";
+        "The maximum rate, in bytes per second, at which a broker sends data to out-of-sync followers from replicas listed in `leader.replication.throttled.replicas`.";
     "log.initial.task.delay.ms" Long "30000", at_least(0), ReadOnly,
-        "How long after the start the first look for segments past their retention comes.";
+        "The delay after startup before the first log retention check.";
     "producer.id.expiration.check.interval.ms" Int "600000", at_least(1), ReadOnly,
-        "How often producers past their expiration are looked for.";
+        "The interval at which the broker checks for expired producer ids.";
     "remote.log.index.file.cache.ttl.ms" Long "900000", at_least(-1), ReadOnly, LATER;
     "remote.log.manager.task.retry.backoff.max.ms" Long "30000", at_least(1), ReadOnly, LATER;
     "remote.log.manager.task.retry.backoff.ms" Long "500", at_least(1), ReadOnly, LATER;
     "remote.log.manager.task.retry.jitter" Double "0.2", fraction(0.0, 0.5), ReadOnly, LATER;
     "replica.alter.log.dirs.io.max.bytes.per.second" Long "9223372036854775807", at_least(0), ClusterWide,
-        "The bytes a second that a broker copies between its log directories, for all moves together.";
+        "The maximum total rate, in bytes per second, at which a broker moves replicas between its log directories.";
     "server.max.startup.time.ms" Long "9223372036854775807", at_least(0), ReadOnly, LATER;
     "share.coordinator.cold.partition.snapshot.interval.ms" Int "300000", at_least(1), ReadOnly,
-        "After this the state of a share partition is written anew, if it keeps `__share_group_state` from being pruned.";
+        "The time after which a new snapshot of a share partition's state is written if the old one prevents pruning of `__share_group_state`.";
     "share.coordinator.state.topic.prune.interval.ms" Int "300000", at_least(1), ReadOnly,
-        "How often records of `__share_group_state` that are not needed any more are deleted.";
+        "The interval at which obsolete records are pruned from `__share_group_state`.";
     "super.users" String "", ANY, ReadOnly,
-        "Who may do everything, whatever ACLs say: `User:admin;User:node`. The principal of controllers has to be among them.";
+        "The principals that are allowed every operation regardless of ACLs, separated by semicolons: `User:admin;User:node`. Must include the principal of the controllers.";
     "unclean.leader.election.interval.ms" Long "300000", at_least(1), ReadOnly,
-        "How often partitions without a leader are looked for whose topics allow an unclean election.";
+        "The interval at which the controller checks for leaderless partitions of topics that allow unclean leader election.";
     "unstable.api.versions.enable" Boolean "false", ANY, ReadOnly,
-        "Whether versions of APIs that may still change are advertised and served, for tests: InitProducerId 6. Two-phase commit, which that can ask for, stays refused.";
+        "For tests: whether to advertise and accept unstable API versions (InitProducerId 6). Requests for two-phase commit are still rejected.";
     "unstable.feature.versions.enable" Boolean "false", ANY, ReadOnly,
-        "Whether metadata.version 4.5-IV0, which changes no record, is supported, for tests.";
+        "For tests: whether to support metadata.version 4.5-IV0, which changes no metadata record.";
 }

@@ -4,108 +4,112 @@ use super::super::row::*;
 
 broker_keys! {
     "auto.create.topics.enable" Boolean "true", ANY, ReadOnly,
-        "Whether asking for a topic that does not exist makes it.";
+        "Whether a topic is created automatically when a client requests metadata for it and it does not exist.";
     "compression.gzip.level" Int "-1", between_or(1, 9, -1), ClusterWide,
-        "The level when the broker compresses with gzip.";
+        "The compression level used when the broker compresses with gzip.";
     "compression.lz4.level" Int "9", between(1, 17), ClusterWide, LATER;
     "compression.type" String "producer", ONE_OF(&["uncompressed", "zstd", "lz4", "snappy", "gzip", "producer"]), ClusterWide,
-        "The codec batches are stored with: producer keeps what was sent. Where the broker compresses with lz4 it uses the fast compressor, as Apache Kafka does at the default of compression.lz4.level; other levels are accepted and change nothing.";
+        "The compression codec for stored batches. `producer` retains the codec chosen by the producer. For lz4 the broker always uses the fast compressor, as Apache Kafka does at the default compression.lz4.level; other levels are accepted but have no effect.";
     "compression.zstd.level" Int "3", between(-131_072, 22), ClusterWide,
-        "The level when the broker compresses with zstd.";
+        "The compression level used when the broker compresses with zstd.";
     "cordoned.log.dirs" List "", ANY, PerBroker,
-        "Data directories that take no new partitions, separated by commas; * means all of them.";
+        "A comma-separated list of log directories that receive no new replicas, or * for all.";
     "delete.topic.enable" Boolean "true", ANY, ReadOnly, "Whether topics can be deleted.";
     "log.cleaner.backoff.ms" Long "15000", at_least(0), ClusterWide,
-        "How long the cleaners wait when no log is worth compacting.";
+        "The time that the log cleaner sleeps when no log is eligible for compaction.";
     "log.cleaner.dedupe.buffer.size" Long "134217728", ANY, ClusterWide,
-        "The memory in which compaction notes the newest record of each key, 24 bytes a key, over all threads: what does not fit waits for the next time. Taken only while a log is compacted, and no more than it needs.";
+        "The total memory for log deduplication across all cleaner threads, at 24 bytes per key. Keys that do not fit are compacted in a later pass. The memory is allocated only during compaction, and only as needed.";
     "log.cleaner.delete.retention.ms" Long "86400000", at_least(0), ClusterWide,
-        "How long compaction leaves a record without a value, once what it deletes is gone: a consumer that reads from the start within this time hears of the deletion.";
+        "How long tombstones are retained in a compacted topic after the records that they delete have been removed. A consumer that reads the log from the start within this time sees the deletions.";
     "log.cleaner.enable" Boolean "true", ANY, ReadOnly,
-        "Whether compacted topics are compacted. Without it they keep everything, committed offsets included.";
+        "Whether the log cleaner runs. If disabled, compacted topics, including `__consumer_offsets`, retain all records.";
     "log.cleaner.io.buffer.load.factor" Double "0.9", ANY, ClusterWide,
-        "How full the memory of log.cleaner.dedupe.buffer.size may be, from 0 to 1.";
+        "The maximum load factor of the deduplication buffer (log.cleaner.dedupe.buffer.size), from 0 to 1.";
     "log.cleaner.io.buffer.size" Int "524288", at_least(0), ClusterWide,
-        "How much of a log compaction reads and writes at a time, over all threads.";
+        "The total size of the I/O buffers across all cleaner threads.";
     "log.cleaner.io.max.bytes.per.second" Double "1.7976931348623157E308", ANY, ClusterWide,
-        "How much compaction reads and writes in a second at most, over all threads.";
+        "The maximum combined read and write rate across all cleaner threads.";
     "log.cleaner.max.compaction.lag.ms" Long "9223372036854775807", at_least(1), ClusterWide,
-        "The longest that a record waits to be compacted: after that its log is compacted whatever its dirty ratio.";
+        "The maximum time that a record remains uncompacted. After this time its log is compacted regardless of the dirty ratio.";
     "log.cleaner.min.cleanable.ratio" Double "0.5", fraction(0.0, 1.0), ClusterWide,
-        "A log is compacted once this part of its bytes is new.";
+        "The minimum ratio of uncompacted bytes to total bytes at which a log becomes eligible for compaction.";
     "log.cleaner.min.compaction.lag.ms" Long "0", at_least(0), ClusterWide,
-        "Records younger than this are not compacted.";
+        "The minimum time that a record remains uncompacted in a compacted topic.";
     "log.cleaner.threads" Int "1", at_least(0), ClusterWide,
-        "Threads that compact logs; none with 0.";
+        "The number of log cleaner threads. 0 disables compaction.";
     "log.cleanup.policy" List "delete", LIST_OF(&["compact", "delete"]), ClusterWide,
-        "What happens to old records: delete removes segments past their retention. compact keeps the newest record of each key, and refuses records without one.";
+        "The default retention policy for old records. `delete` removes segments that exceed the retention time or size. `compact` retains the latest record for each key and rejects records without a key.";
     "log.compressed.batch.check" String "records", ONE_OF(&["records", "header"]), ClusterWide,
-        "How much of a compressed batch is checked before it is stored as it came: records decompresses it and looks at every record, as is always done with uncompressed ones; header trusts the producer for what the checksum covers, and costs no decompression. What needs the records, a compacted topic or another codec, reads them all the same. Gracchus's own.";
-    "log.dir" List "/tmp/kafka-logs", ANY, ReadOnly, "The data directory, when log.dirs is unset.";
+        "How the broker validates a compressed batch that it stores unchanged. `records` decompresses the batch and validates every record, as for uncompressed batches. `header` skips decompression and trusts the producer for the data covered by the checksum. Records are always read when the topic is compacted or the batch is recompressed. Gracchus-specific.";
+    "log.dir" List "/tmp/kafka-logs", ANY, ReadOnly, "The log directory, used if log.dirs is not set.";
     "log.dir.hang.timeout.ms" Long "10000", at_least(0), ReadOnly,
-        "A log directory counts as hung when a small test write is not synced within this time, or a sync of records takes twice as long. The broker then takes it offline; for the metadata directory or the last one, it gives up its leaderships and leaves the ISRs until the disk responds. Applies only while the broker shares an ISR with another. 0 turns the check off. Gracchus's own.";
+        "A log directory counts as hung when a small test write is not flushed within this time, or a flush of records takes twice as long. The broker then takes the directory offline. If it is the metadata directory or the last online one, the broker instead resigns its leaderships and leaves the ISRs until the disk responds. Applies only while the broker shares an ISR with another broker. 0 disables the check. Gracchus-specific.";
     "log.dir.rebuild.delay.ms" Long "-1", at_least(-1), ClusterWide,
-        "Once a log directory has been out of use for this long, its replicas are copied from their leaders into the other directories; with -1 they wait for it. Gracchus's own.";
+        "How long a log directory must be offline before its replicas are rebuilt from their leaders in the remaining directories. With -1 they stay offline until the directory recovers. Gracchus-specific.";
     "log.dir.retry.backoff.ms" Long "5000", at_least(1), ReadOnly,
-        "The pause before a log directory that has failed is tried again. It grows to 8 times as much while that fails, and to 256 times for a directory that fails again and again. Gracchus's own.";
-    "log.dirs" List NONE, ANY, ReadOnly, "The data directories, separated by commas.";
+        "The time to wait before retrying a failed log directory. The backoff grows to 8 times this value while retries fail, and to 256 times for a directory that fails repeatedly. Gracchus-specific.";
+    "log.dirs" List NONE, ANY, ReadOnly,
+        "A comma-separated list of the directories in which partition logs are stored.";
     "log.durability" String "fsync", ONE_OF(&["fsync", "pagecache"]), ReadOnly,
-        "What acks=all waits for: fsync means on stable storage, pagecache means handed to the operating system, as in Apache Kafka. Gracchus's own.";
+        "When a write with acks=all is acknowledged. `fsync` waits until the records are on stable storage. `pagecache` waits until they are in the operating system's page cache, as in Apache Kafka. Gracchus-specific.";
     "log.flush.interval.messages" Long "9223372036854775807", at_least(1), ClusterWide,
-        "In pagecache durability, a partition is synced once this many records are unsynced.";
+        "With `pagecache` durability, the number of unflushed records at which a partition is flushed to disk.";
     "log.flush.interval.ms" Long NONE, ANY, ClusterWide,
-        "In pagecache durability, a partition is synced once its oldest unsynced record has this age; log.flush.scheduler.interval.ms when unset.";
+        "With `pagecache` durability, the maximum time that a record stays unflushed before its partition is flushed to disk. If unset, log.flush.scheduler.interval.ms is used.";
     "log.flush.offset.checkpoint.interval.ms" Int "60000", at_least(0), ReadOnly,
-        "How often the recovery points are written down.";
+        "The interval at which log recovery points are checkpointed to disk.";
     "log.flush.scheduler.interval.ms" Long "9223372036854775807", ANY, ReadOnly,
-        "The time of log.flush.interval.ms when that is unset; what is due is looked for every second.";
+        "The flush interval used if log.flush.interval.ms is not set. The broker checks for logs that are due every second.";
     "log.flush.start.offset.checkpoint.interval.ms" Int "60000", at_least(0), ReadOnly,
-        "How often the log start offsets are written down.";
+        "The interval at which log start offsets are checkpointed to disk.";
     "log.index.interval.bytes" Int "4096", at_least(0), ClusterWide,
-        "One index entry is written for about this many bytes of records.";
+        "The approximate number of bytes of records between two index entries.";
     "log.index.size.max.bytes" Int "10485760", at_least(4), ClusterWide,
-        "The largest size of an index file; a full index closes its segment.";
+        "The maximum size of a segment's index file. A new segment is rolled when the index is full.";
     "log.message.timestamp.after.max.ms" Long "3600000", at_least(0), ClusterWide,
-        "How far a record's time may lie after the broker's.";
+        "The maximum time by which a record's timestamp may be later than the broker's clock.";
     "log.message.timestamp.before.max.ms" Long "9223372036854775807", at_least(0), ClusterWide,
-        "How far a record's time may lie before the broker's.";
+        "The maximum time by which a record's timestamp may be earlier than the broker's clock.";
     "log.message.timestamp.type" String "CreateTime", ONE_OF(&["CreateTime", "LogAppendTime"]), ClusterWide,
-        "Whether records keep the producer's time (CreateTime) or get the broker's (LogAppendTime).";
+        "Whether a record's timestamp is set by the producer (CreateTime) or by the broker (LogAppendTime).";
     "log.preallocate" Boolean "false", ANY, ClusterWide,
-        "Whether room for a whole segment is reserved on the disk when it is first appended to, as long as a tenth of the disk stays free. The file keeps the length of its records; what is not used is given back when it is closed.";
+        "Whether to preallocate disk space for a whole segment on the first append, provided that 10% of the disk remains free. The file size still reflects only the records written, and unused space is released when the segment is closed.";
     "log.retention.bytes" Long "-1", ANY, ClusterWide,
-        "How many bytes of a partition are kept; -1 sets no limit.";
+        "The maximum size of a partition's log before old segments are deleted. -1 means no limit.";
     "log.retention.check.interval.ms" Long "300000", at_least(1), ReadOnly,
-        "How often segments past their retention are looked for.";
-    "log.retention.hours" Int "168", between_or(1, i64::MAX, -1), ReadOnly, "How long records are kept, in hours.";
+        "The interval at which the broker checks for segments that are eligible for deletion.";
+    "log.retention.hours" Int "168", between_or(1, i64::MAX, -1), ReadOnly,
+        "How long records are retained, in hours.";
     "log.retention.minutes" Int NONE, between_or(1, i64::MAX, -1), ReadOnly,
-        "How long records are kept, in minutes; log.retention.hours when unset.";
+        "How long records are retained, in minutes. If unset, log.retention.hours is used.";
     "log.retention.ms" Long NONE, between_or(1, i64::MAX, -1), ClusterWide,
-        "How long records are kept, in milliseconds; log.retention.minutes when unset; -1 keeps them for ever.";
-    "log.roll.hours" Int "168", at_least(1), ReadOnly, "The age at which a segment is closed, in hours.";
+        "How long records are retained, in milliseconds. If unset, log.retention.minutes is used. -1 means no limit.";
+    "log.roll.hours" Int "168", at_least(1), ReadOnly,
+        "The maximum age of the active segment before a new one is rolled, in hours.";
     "log.roll.jitter.hours" Int "0", at_least(0), ReadOnly,
-        "At most this much is taken off the age at which a segment is closed, at random, in hours.";
+        "The maximum random jitter subtracted from the segment roll time, in hours.";
     "log.roll.jitter.ms" Long NONE, at_least(0), ClusterWide,
-        "At most this much is taken off log.roll.ms, at random; log.roll.jitter.hours when unset.";
+        "The maximum random jitter subtracted from log.roll.ms. If unset, log.roll.jitter.hours is used.";
     "log.roll.ms" Long NONE, at_least(1), ClusterWide,
-        "The age at which a segment is closed, in milliseconds; log.roll.hours when unset.";
+        "The maximum age of the active segment before a new one is rolled, in milliseconds. If unset, log.roll.hours is used.";
     "log.scrubber.interval.ms" Long "86400000", at_least(100), ClusterWide,
-        "The least time from the beginning of one pass of the scrubber over a log directory to that of the next. The first begins this long after the start, ten minutes at most. Gracchus's own.";
+        "The minimum time between the starts of two scrubber passes over a log directory. The first pass starts this long after startup, or after 10 minutes if that is sooner. Gracchus-specific.";
     "log.scrubber.io.max.bytes.per.second" Long "4194304", at_least(0), ClusterWide,
-        "How much of each log directory the scrubber reads in a second at most, to find damage in sealed segments. 0 switches its passes off; damage that stops a reader is still repaired. Gracchus's own.";
-    "log.segment.bytes" Int "1073741824", at_least(1_048_576), ClusterWide, "The largest size of a segment.";
+        "The maximum rate per log directory at which the scrubber reads closed segments to detect corruption. 0 disables the passes; corruption that blocks a reader is still repaired. Gracchus-specific.";
+    "log.segment.bytes" Int "1073741824", at_least(1_048_576), ClusterWide,
+        "The maximum size of a log segment.";
     "log.segment.delete.delay.ms" Long "60000", at_least(0), ClusterWide,
-        "How long the files of a deleted segment stay before they are removed.";
+        "The time to wait before the files of a deleted segment are removed from the file system.";
     "max.decompressed.message.bytes" Int "104857600", between(1, 2_147_483_639), ClusterWide,
-        "The most bytes that a record in a compressed batch may have, or say it has. What one batch unpacks to has a bound of its own.";
+        "The maximum size, actual or declared, of one record in a compressed batch. The decompressed size of the whole batch is limited separately.";
     "max.partitions" Int "200000", at_least(1), ReadOnly,
-        "The most partitions the cluster takes; more are refused with POLICY_VIOLATION. Gracchus's own, named as in KIP-578.";
+        "The maximum number of partitions in the cluster. Requests that would exceed it fail with POLICY_VIOLATION. Gracchus-specific; named as in KIP-578.";
     "message.max.bytes" Int "1048588", at_least(0), ClusterWide,
-        "The largest batch of records a producer may send, after compression.";
+        "The maximum size of a record batch that a producer may send, after compression.";
     "num.partitions" Int "1", at_least(1), ReadOnly,
-        "The partitions of a topic that is made without a number.";
+        "The default number of partitions for a new topic.";
     "num.recovery.threads.per.data.dir" Int "2", at_least(1), ClusterWide,
-        "Threads per data directory that open logs at the start and close them at the stop.";
+        "The number of threads per log directory that load logs at startup and close them at shutdown.";
     "num.replica.alter.log.dirs.threads" Int NONE, ANY, ReadOnly,
-        "How many replicas are copied between log directories at a time; unset, as many as there are directories.";
+        "The maximum number of replicas moved between log directories concurrently. Defaults to the number of log directories.";
 }

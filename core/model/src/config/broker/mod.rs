@@ -33,13 +33,13 @@ const fn chapter(title: &'static str, keys: &'static [ConfigKey]) -> Chapter {
 
 const CHAPTERS: &[Chapter] = &[
     chapter("Nodes, the quorum and the metadata log", cluster::KEYS),
-    chapter("ZooKeeper in place of the quorum", zookeeper::KEYS),
+    chapter("ZooKeeper mode", zookeeper::KEYS),
     chapter("Connections, requests and threads", network::KEYS),
-    chapter("Logs: the defaults of topics, and upkeep", logs::KEYS),
+    chapter("Logs and topic defaults", logs::KEYS),
     chapter("Replication", replication::KEYS),
     chapter("Balancing and draining", balancing::KEYS),
-    chapter("Groups and their offsets", groups::KEYS),
-    chapter("The state of share groups", share::KEYS),
+    chapter("Groups and offsets", groups::KEYS),
+    chapter("Share group state", share::KEYS),
     chapter("Transactions and producers", transactions::KEYS),
     chapter("Security", security::KEYS),
     chapter("Quotas, metrics and telemetry", quotas::KEYS),

@@ -4,77 +4,79 @@ use super::super::row::*;
 
 broker_keys! {
     "advertised.listeners" List NONE, ANY, ReadOnly,
-        "The addresses that clients are told to use; the listeners themselves when unset.";
+        "The listener addresses advertised to clients. Defaults to the value of `listeners`.";
     "background.threads" Int "10", at_least(1), ClusterWide, LATER;
     "connections.first.request.timeout.ms" Long "10000", at_least(0), ReadOnly,
-        "How long a new connection may take until its first request is complete, before it is closed where connections are short; otherwise it is idle like any other. 0 never closes it for that. Gracchus's own.";
+        "The time within which a new connection must complete its first request. After that it may be closed if the broker is running out of connections; otherwise the idle timeout applies. 0 disables this timeout. Gracchus-specific.";
     "connections.max.idle.ms" Long "600000", ANY, ReadOnly,
-        "A connection on which nothing happens for this long is closed.";
+        "The time after which an idle connection is closed.";
     "connections.write.timeout.ms" Long "60000", at_least(0), ReadOnly,
-        "How long a client may leave its responses unread before it is disconnected; 0 waits for ever. Gracchus's own.";
+        "The time after which a client that does not read its responses is disconnected. 0 disables the timeout. Gracchus-specific.";
     "delete.records.purgatory.purge.interval.requests" Int "1", ANY, ReadOnly, LATER;
     "early.start.listeners" List NONE, ANY, ReadOnly, LATER;
     "fetch.max.bytes" Int "57671680", at_least(1_024), ReadOnly,
-        "The most bytes a fetch is answered with, whatever the client asks for.";
+        "The maximum number of bytes returned for a fetch request, regardless of the limit in the request.";
     "fetch.purgatory.purge.interval.requests" Int "1000", ANY, ReadOnly, LATER;
     "console.listener" String "", ANY, ReadOnly,
-        "Where the web console is served, such as `http://localhost:8080` or `https://0.0.0.0:8443`; nowhere when empty. Beyond loopback it has to be `https`, with the node's certificate, and people have to sign in. The console, the schema registry and the REST proxy may share one address. Gracchus's own.";
+        "The URL on which the web console listens, such as `http://localhost:8080` or `https://0.0.0.0:8443`. Disabled if empty. A non-loopback address requires `https`, which uses the node's certificate, and sign-in. The console, the schema registry and the REST proxy can share one address. Gracchus-specific.";
     "console.masks" List "", ANY, ReadOnly,
-        "What the console and its queries never show, each as `TOPIC:FIELD`, where `*` stands for any text: `payments-*:value.card.number`, `*:header.authorization`, `secrets:value`. Gracchus's own.";
+        "The record fields that are masked in the console and its queries, each as `TOPIC:FIELD`, with `*` as a wildcard: `payments-*:value.card.number`, `*:header.authorization`, `secrets:value`. Gracchus-specific.";
     "rest.listener" String "", ANY, ReadOnly,
-        "Where records are produced and consumed and the cluster is administered over HTTP, written like console.listener. Gracchus's own.";
+        "The URL on which the REST proxy listens for produce, consume and admin requests, in the same format as console.listener. Gracchus-specific.";
     "schema.registry.listener" String "", ANY, ReadOnly,
-        "Where the schema registry is served, written like console.listener. Gracchus's own.";
+        "The URL on which the schema registry listens, in the same format as console.listener. Gracchus-specific.";
     "web.hosts" List "", ANY, ReadOnly,
-        "Names by which those three are reached, beyond `localhost`, addresses and the hosts of the listeners. Without a sign-in, a request for another name is refused: it may come from a page that has turned its own name into this address. Gracchus's own.";
+        "Additional host names for the console, the schema registry and the REST proxy. `localhost`, IP addresses and the hosts of the listeners are always allowed. Without authentication, requests for any other host name are rejected to prevent DNS rebinding. Gracchus-specific.";
     "web.insecure" Boolean "false", ANY, ReadOnly,
-        "Serves those three beyond loopback without TLS or without a sign-in: for a container's network, or behind a proxy that sees to both. Gracchus's own.";
+        "Whether the console, the schema registry and the REST proxy may listen on a non-loopback address without TLS or without authentication. Intended for a container network, or behind a proxy that provides both. Gracchus-specific.";
     "web.listener.name" String "", ANY, ReadOnly,
-        "The listener through which those three reach the cluster in the name of who has signed in. When empty: the first with SASL that clients are told, or else the first. Gracchus's own.";
+        "The listener through which the console, the schema registry and the REST proxy connect to the cluster as the authenticated user. Defaults to the first advertised SASL listener, or else the first listener. Gracchus-specific.";
     "web.trusted.proxies" List "", ANY, ReadOnly,
-        "IP addresses or CIDR ranges of the reverse proxies in front of the console, the schema registry and the REST proxy. Failed sign-ins through them are rate-limited by the client address in `X-Forwarded-For` or `Forwarded`. Gracchus's own.";
+        "The IP addresses or CIDR ranges of the reverse proxies in front of the console, the schema registry and the REST proxy. Failed sign-ins through them are rate-limited by the client address in `X-Forwarded-For` or `Forwarded`. Gracchus-specific.";
     "http.listener" String "", ANY, ReadOnly,
-        "Where HTTP is answered, as host:port: /livez says whether the node lives, /readyz whether clients may be sent to it, or what it waits for, /can-restart whether it may be restarted, /metrics is for Prometheus. Nowhere when empty. Gracchus's own.";
+        "The host:port for health checks and metrics over HTTP: /livez for liveness, /readyz for readiness (or what the node is waiting for), /can-restart for whether a restart is safe, and /metrics for Prometheus. Disabled if empty. Gracchus-specific.";
     "inter.broker.listener.name" String NONE, ANY, ReadOnly,
-        "The listener that brokers use among themselves; the one of security.inter.broker.protocol when unset.";
+        "The name of the listener used for communication between brokers. If unset, security.inter.broker.protocol selects the listener.";
     "listener.security.protocol.map" String "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT", ANY, PerBroker,
-        "Which protocol each listener's name stands for.";
+        "The mapping from listener names to security protocols.";
     "listeners" List "PLAINTEXT://:9092", ANY, PerBroker,
-        "The addresses to listen on, NAME://host:port separated by commas; an empty host means every interface. While a broker runs, listeners that are not advertised can be added, moved and removed; a change to any other is refused.";
+        "A comma-separated list of addresses to listen on, as NAME://host:port. An empty host binds to all interfaces. Only listeners that are not advertised can be added, changed or removed dynamically.";
     "max.connection.creation.rate" Int "2147483647", at_least(0), ClusterWide,
-        "Connections taken a second, on the average of ten; past that they wait to be accepted, and none is refused.";
+        "The maximum number of connections accepted per second, averaged over 10 seconds. Further connections are delayed, not rejected.";
     "max.connections" Int "2147483647", at_least(0), ClusterWide,
-        "Connections this broker takes at one time. Of several advertised listeners the one between brokers is exempt from this and from max.connection.creation.rate.";
+        "The maximum number of connections to the broker. If several listeners are advertised, the inter-broker listener is exempt from this limit and from max.connection.creation.rate.";
     "max.connections.per.ip" Int "2147483647", at_least(0), ClusterWide,
-        "Connections one address may hold; 0 only together with max.connections.per.ip.overrides.";
+        "The maximum number of connections from each IP address. 0 is allowed only together with max.connections.per.ip.overrides.";
     "max.connections.per.ip.overrides" String "", ANY, ClusterWide,
-        "Exceptions to max.connections.per.ip, as address:number separated by commas.";
+        "A comma-separated list of overrides of max.connections.per.ip, as address:count.";
     "max.incremental.fetch.session.cache.slots" Int "1000", at_least(0), ReadOnly,
-        "Incremental fetch sessions that are kept, of 1,000,000 partitions together at most.";
+        "The maximum number of incremental fetch sessions. All sessions together are limited to 1,000,000 partitions.";
     "max.request.partition.size.limit" Int "2000", at_least(1), ReadOnly,
-        "The most partitions one answer of DescribeTopicPartitions lists.";
+        "The maximum number of partitions in one DescribeTopicPartitions response.";
     "max.handshake.rate.per.ip" Int "500", at_least(1), ReadOnly,
-        "Handshakes of TLS that one address may begin a second on each listener, four times as many at once; one that fails counts five times. Further connections are closed. Gracchus's own.";
-    "num.io.threads" Int "8", at_least(1), ClusterWide, "Threads for requests that may wait for a disk.";
+        "The maximum number of TLS handshakes per second from one IP address on each listener, with bursts of up to four times as many. A failed handshake counts five times. Connections over the limit are closed. Gracchus-specific.";
+    "num.io.threads" Int "8", at_least(1), ClusterWide,
+        "The number of threads for requests that may block on disk I/O.";
     "num.network.threads" Int "3", at_least(1), ClusterWide,
-        "Threads that serve connections. Each owns its share of them. Listeners share these threads, except those that have a number of their own or are not advertised.";
+        "The number of network threads. Each connection is handled by one thread. Listeners share these threads, except listeners that override this key or are not advertised.";
     "produce.pipelining.window.ms" Long "30", at_least(0), ReadOnly,
-        "A connection that produces without idempotence is not read while its oldest request has waited this long for its response. That limits the duplicates after a failover. With 0 such a connection has one request at a time, as in Apache Kafka. Gracchus's own.";
+        "The broker stops reading from a non-idempotent producer's connection while its oldest request has waited this long for a response. This limits duplicates after a failover. With 0, such a connection has one request in progress at a time, as in Apache Kafka. Gracchus-specific.";
     "producer.purgatory.purge.interval.requests" Int "1000", ANY, ReadOnly, LATER;
     "queued.max.request.bytes" Long "-1", ANY, ReadOnly,
-        "Bytes of requests being read or waiting, and of answers not sent yet, over all connections; past that, connections are not read. -1 means a quarter of the memory.";
+        "The maximum total size of partially read requests, queued requests and unsent responses across all connections. Above it, the broker stops reading from connections. -1 means a quarter of the memory.";
     "queued.max.requests" Int "500", at_least(1), ReadOnly,
-        "Requests that may wait for an I/O thread; past that, connections are not read.";
+        "The maximum number of requests waiting for an I/O thread. Above it, the broker stops reading from connections.";
     "request.timeout.ms" Int "30000", ANY, ReadOnly, LATER;
     "socket.congestion.control" String NONE, ANY, ReadOnly,
-        "TCP congestion control of accepted connections, such as cubic; the system's choice when unset. Gracchus's own.";
+        "The TCP congestion control algorithm for accepted connections, such as cubic. If unset, the operating system's default is used. Gracchus-specific.";
     "socket.connection.setup.timeout.max.ms" Long "30000", ANY, ReadOnly, LATER;
     "socket.connection.setup.timeout.ms" Long "10000", ANY, ReadOnly, LATER;
-    "socket.listen.backlog.size" Int "50", at_least(1), ReadOnly, "Connections that may wait to be accepted.";
+    "socket.listen.backlog.size" Int "50", at_least(1), ReadOnly,
+        "The maximum number of pending connections on a listener socket.";
     "socket.receive.buffer.bytes" Int "102400", ANY, ReadOnly,
-        "SO_RCVBUF of connections. -1 leaves the choice to the system, and so does leaving this unset: buffers then fit the connection.";
+        "The SO_RCVBUF size of connections. If -1 or unset, the operating system sizes the buffers automatically.";
     "socket.request.max.bytes" Int "104857600", at_least(1), ReadOnly,
-        "The largest request; a connection that announces more is closed.";
+        "The maximum size of a request. A connection that sends a larger request is closed.";
     "socket.send.buffer.bytes" Int "102400", ANY, ReadOnly,
-        "SO_SNDBUF of connections. -1 leaves the choice to the system, and so does leaving this unset: buffers then fit the connection.";
+        "The SO_SNDBUF size of connections. If -1 or unset, the operating system sizes the buffers automatically.";
 }

@@ -57,18 +57,18 @@ fn a_node_of_one_role_needs_the_other_somewhere() {
 fn what_the_roles_do_not_allow_is_refused() {
     let voters = "controller.quorum.voters";
     for (settings, words) in [
-        (with(&BROKER, &[]), "a broker must know its controllers"),
-        (with(&BROKER, &[(voters, "1@a:1")]), "node 1 is a broker only"),
+        (with(&BROKER, &[]), "a broker needs the addresses of the controllers"),
+        (with(&BROKER, &[(voters, "1@a:1")]), "node 1 is only a broker"),
         (
             with(&CONTROLLER, &[(voters, "2@a:1")]),
-            "among them, as 1@host:port",
+            "must be listed, as 1@host:port",
         ),
-        (vec![(voters, "1@a:1,1@b:1")], "node 1 is named twice"),
+        (vec![(voters, "1@a:1,1@b:1")], "node 1 is listed twice"),
         (vec![(voters, "1@a")], "id@host:port"),
         (vec![(voters, "-1@a:1")], "id@host:port"),
         (
             vec![("controller.quorum.bootstrap.servers", "a")],
-            "each must be host:port",
+            "each entry must be host:port",
         ),
     ] {
         let error = read(&settings).unwrap_err();
@@ -79,8 +79,8 @@ fn what_the_roles_do_not_allow_is_refused() {
 #[test]
 fn followers_wait_no_longer_than_their_leaders_bear() {
     for (key, words) in [
-        ("replica.socket.timeout.ms", "ends its connection"),
-        ("replica.lag.time.max.ms", "leave the in-sync set"),
+        ("replica.socket.timeout.ms", "fetch requests would time out"),
+        ("replica.lag.time.max.ms", "removed from the ISR"),
     ] {
         let error = read(&[("replica.fetch.wait.max.ms", "1001"), (key, "1000")]).unwrap_err();
         assert!(error.contains(&format!("must not exceed {key}=1000")), "{error}");

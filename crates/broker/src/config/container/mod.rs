@@ -120,7 +120,7 @@ impl Given {
         for (key, value) in self.properties() {
             if in_file.get(&key).is_some_and(|it| it.trim() != value.trim()) {
                 self.warn(format!(
-                    "a variable overrides {key} of the mounted server.properties"
+                    "an environment variable overrides {key} in the mounted server.properties"
                 ));
             }
         }
@@ -204,7 +204,7 @@ impl Given {
             self.set_default("node.id", id);
         } else if has_zookeeper {
             self.set_default("node.id", "1001");
-            self.warn("KAFKA_BROKER_ID is not set, so this is broker 1001; every further broker needs an id of its own".to_owned());
+            self.warn("KAFKA_BROKER_ID is not set; using broker id 1001; each additional broker needs a unique id".to_owned());
         } else if self.quorum().next().is_none() {
             self.set_default("node.id", "1");
         }
@@ -238,7 +238,7 @@ impl Given {
             Some(Origin::Variable(other)) if self.non_empty(key).is_some_and(|it| it != value.trim()) => {
                 self.refuse(
                     variable,
-                    format!("{other} sets {key} to another value; remove one of them"),
+                    format!("{other} sets {key} to a different value; remove one of them"),
                 );
             }
             _ => self.set(key, value, Origin::Variable(variable.to_owned())),

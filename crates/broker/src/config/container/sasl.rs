@@ -70,7 +70,7 @@ impl Given {
         };
         if !self.uses(SecurityProtocol::has_sasl) && !self.has_zookeeper() {
             return self.warn(format!(
-                "the JAAS file of {source} secures no listener: no listener uses SASL"
+                "the JAAS file of {source} has no effect: no listener uses SASL"
             ));
         }
         match self.read_secret(source, &path).map(|text| Sections::parse(&text)) {
@@ -173,7 +173,8 @@ impl Given {
                 users.is_empty(),
             ) {
                 (Some(jaas::PLAIN_MODULE), Some(_), false) => {
-                    self.warn(format!("listener {listener} takes its PLAIN users from its JAAS configuration, not from variables such as {USERS}"));
+                    self.warn(format!("listener {listener} reads its PLAIN users from its JAAS \
+                         configuration, not from variables such as {USERS}"));
                 }
                 (Some(jaas::PLAIN_MODULE), None, true) => {
                     let is_controller = self.controller_listeners().iter().any(|it| it == listener);

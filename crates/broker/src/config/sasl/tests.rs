@@ -122,7 +122,7 @@ fn all_mistakes_are_told_at_once_and_without_a_password() {
         read(&[], "")
             .unwrap_err()
             .to_string()
-            .contains("GSSAPI, which is its default")
+            .contains("remove GSSAPI, the default")
     );
     assert!(read(&[(ENABLED, "")], "").is_err());
 }

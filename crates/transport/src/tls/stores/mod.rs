@@ -52,19 +52,20 @@ pub(super) enum Peer {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
     /// It is not what its beginning says.
-    #[error("it is damaged, or not a store of PEM, PKCS#12 (in DER) or JKS")]
+    #[error("the store is corrupt, or is not in PEM, PKCS#12 (DER) or JKS format")]
     Malformed,
     /// The store's password does not open it.
-    #[error("the password of the store is wrong or not given, or the store is damaged")]
+    #[error("the store password is incorrect or missing, or the store is corrupt")]
     StorePassword,
     /// The keys' password does not open one.
-    #[error("the password of the key is wrong or not given; set ssl.key.password")]
+    #[error("the key password is incorrect or missing; set ssl.key.password")]
     KeyPassword,
     /// It is protected in a way that is not known here.
-    #[error("it is protected by {0}, which is not supported; write it anew with a recent keytool or openssl")]
+    #[error("the store is protected by {0}, which is not supported; re-export it with a recent keytool \
+         or openssl")]
     Unsupported(String),
     /// It would take too much time or memory.
-    #[error("it has more {0} than a store may have")]
+    #[error("the store has too many {0}")]
     TooMuch(&'static str),
 }
 

@@ -42,7 +42,7 @@ pub(in crate::tls) fn read_pem_for(
             (_, None) => {}
             _ if body.contains("Proc-Type:") => {
                 return Err(StoreError::Unsupported(
-                    "OpenSSL's old encryption (see `openssl pkcs8 -topk8`)".to_owned(),
+                    "legacy OpenSSL encryption (see `openssl pkcs8 -topk8`)".to_owned(),
                 ));
             }
             ("PRIVATE KEY", _) => store.add_key(PrivateKeyDer::Pkcs8(der()?.into()))?,

@@ -101,7 +101,7 @@ async fn at_the_usage_limit_an_aes_key_is_renewed_or_the_connection_ends() {
         for expected in ["kept", expected] {
             sender.enqueue(vec![Segment::Bytes(testkit::framed(b"data").into())]);
             let found = match sender.flush().await {
-                Err(error) if error.to_string().contains("used up") => "ended",
+                Err(error) if error.to_string().contains("key usage limit") => "ended",
                 sent => {
                     sent.unwrap();
                     assert_eq!(receiver.next_frame().await.unwrap(), "data");

@@ -76,7 +76,7 @@ fn ssl_ca_location_may_be_a_directory_or_probe() {
         Connector::read(&|key| (key == "ssl.ca.location").then(|| value.to_owned())).map(|it| it.trusted())
     };
     let counts = || trusted(dir.path().to_str().unwrap()).map(|it| (it.issuers.len(), it.pinned.len()));
-    assert!(counts().unwrap_err().problem.contains("no certificate"));
+    assert!(counts().unwrap_err().problem.contains("no trusted certificates"));
     for name in ["authority.pem", "alice.pem", "alice.key.pem", "trust.p12"] {
         fs::copy(path(name), dir.path().join(name)).unwrap();
     }
