@@ -11,7 +11,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         configs: vec![("retention.ms".into(), "86400000".into())],
         ..NewTopic::default()
     };
-    // The call fails if no broker answers. Each topic has a result of its own.
+    // The call fails if no broker is reachable. Each topic has its own result.
     for (name, outcome) in client.create_topics(&[orders], CreateMode::Create).await? {
         match outcome {
             Ok(id) => println!("created topic {name} with id {id}"),

@@ -29,7 +29,7 @@ async fn main() -> Result<(), ClientError> {
                 }
                 consumer.commit_in_background()?;
             }
-            // The partitions are ours until the next call, so their next owner starts behind what we printed.
+            // The partitions are ours until the next call, so their next owner starts after what we printed.
             ConsumerEvent::Revoking(_) => consumer.commit().await?,
             ConsumerEvent::Assigned(partitions) => println!("assigned {partitions:?}"),
             ConsumerEvent::Lost(partitions) => println!("lost {partitions:?}; too late to commit"),

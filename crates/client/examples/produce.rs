@@ -1,4 +1,4 @@
-//! Writes 100 orders to the topic `orders` on `localhost:9092`, with each way to learn of a delivery.
+//! Writes 100 orders to the topic `orders` on `localhost:9092`, showing each way to check delivery.
 
 use gracchus_client::{Client, ClientError, Codec, Producer, ProducerConfig, ProducerRecord};
 
@@ -19,7 +19,7 @@ async fn main() -> Result<(), ClientError> {
         Err(error) => eprintln!("order 2 failed: {error}"),
     });
 
-    // Records share batches when nobody waits for each. The flush reports the first that failed.
+    // Records share batches when they are not awaited one by one. The flush reports the first failure.
     for number in 3..=100 {
         let (customer, order) = (format!("customer {}", number % 7), format!("order {number}"));
         producer.send_typed("orders", &customer, &order).await?;

@@ -18,7 +18,7 @@ async fn main() -> Result<(), ClientError> {
     loop {
         for held in consumer.poll(Duration::from_secs(1)).await? {
             let verdict = match held.record.value_as::<String>() {
-                // Stands for a failure that passes: the record is delivered again.
+                // Simulates a transient failure: the record is redelivered.
                 Ok(order) if order.ends_with('7') && held.delivery_count == 1 => Acknowledge::Release,
                 Ok(order) => {
                     println!("{order}, delivery {}", held.delivery_count);

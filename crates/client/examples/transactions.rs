@@ -10,7 +10,7 @@ use gracchus_client::{
 #[tokio::main]
 async fn main() -> Result<(), ClientError> {
     let client = Client::of("localhost:9092")?;
-    // Each instance needs an id of its own, and keeps it over restarts.
+    // Each instance needs its own id, which must be stable across restarts.
     let config = ProducerConfig::default().transactional_id("copier-1");
     let producer = Producer::new(client.clone(), config);
     producer.init_transactions().await?;

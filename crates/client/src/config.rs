@@ -362,7 +362,7 @@ mod tests {
         let error = ProducerConfig::default().set("acks", "2").unwrap_err();
         assert_eq!(
             error.to_string(),
-            "`2` cannot be the value of `acks`: expected `all`, `1` or `0`"
+            "invalid value `2` for `acks`: expected `all`, `1` or `0`"
         );
         assert!(ConsumerConfig::default().set("session.timeout.ms", "-1").is_err());
         assert!(ClientConfig::default().set("security.protocol", "TLS").is_err());

@@ -177,7 +177,7 @@ pub enum ClientError {
         error: EncodeError,
     },
     /// A record exceeds `max.request.size`.
-    #[error("a record of {bytes} bytes exceeds the request limit of {limit} bytes; increase max.request.size")]
+    #[error("a record of {bytes} bytes exceeds the limit of {limit} bytes; increase max.request.size")]
     RecordTooLarge {
         /// The record size in bytes.
         bytes: usize,

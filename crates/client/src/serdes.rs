@@ -325,7 +325,7 @@ mod tests {
     #[test]
     fn bytes_of_another_type_are_refused_with_what_was_expected() {
         let error = in_context(|context| i64::decode(context, Some(&[1; 4]))).unwrap_err();
-        assert_eq!(error.to_string(), "it has 4 bytes, and a `i64` has 8");
+        assert_eq!(error.to_string(), "got 4 bytes, expected 8 for `i64`");
         assert!(matches!(
             in_context(|context| String::decode(context, None)),
             Err(SerdeError::Null)

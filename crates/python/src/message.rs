@@ -10,7 +10,7 @@ use pyo3::types::{PyBytes, PyDict, PyList};
 pub(crate) const CREATE_TIME: u8 = 1;
 pub(crate) const LOG_APPEND_TIME: u8 = 2;
 
-/// A record, or an error in its place: look at `error()` first.
+/// A record or an error. Check `error()` first.
 #[derive(Default)]
 #[pyclass(module = "gracchus")]
 pub(crate) struct Message {

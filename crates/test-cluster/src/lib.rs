@@ -1,7 +1,7 @@
-//! Brokers for an application's tests: the nodes of the server, in this process, on disks in memory.
+//! Real brokers for an application's tests, running in the test's process on in-memory disks.
 //!
-//! Nothing is mocked: groups, transactions, compaction and replication are those of `gracchus server`, on the disk of its
-//! simulator. Any Kafka client reaches them over the loopback. Nothing stays on a real disk.
+//! Nothing is mocked: groups, transactions, compaction and replication run the code of `gracchus server`, on
+//! a simulated disk. Any Kafka client can connect over loopback. Nothing is written to a real disk.
 //!
 //! ```
 //! use gracchus_test_cluster::TestCluster;
@@ -11,7 +11,7 @@
 //! # Ok::<(), gracchus_test_cluster::ClusterError>(())
 //! ```
 //!
-//! Every call blocks its thread until it is done: beside clients on a runtime of one thread, these stand still meanwhile.
+//! Every call blocks its thread, so clients on the same single-threaded runtime stall until it returns.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -1,9 +1,10 @@
-//! Membership in a group for who divides something other than partitions, such as the tasks of a streams application.
-//! A [`crate::Consumer`] needs none of this.
+//! Group membership for applications that distribute something other than partitions, such as the tasks of a
+//! streams application. Users of [`crate::Consumer`] do not need this module.
 //!
-//! [`ClassicMember`] speaks JoinGroup and SyncGroup with bytes of the caller's, as every broker does; [`StreamsMember`]
-//! speaks the protocol of KIP-1071, in which the broker assigns. Both heartbeat in a task, never make their owner wait,
-//! and leave their group when they are dropped. Offsets are committed by [`crate::Client::commit_offsets`].
+//! [`ClassicMember`] uses `JoinGroup` and `SyncGroup` with caller-defined payloads, and works with every
+//! broker. [`StreamsMember`] uses the protocol of KIP-1071, in which the broker assigns tasks. Both send
+//! heartbeats from a background task, never block the caller, and leave the group when dropped. Commit
+//! offsets with [`crate::Client::commit_offsets`].
 
 use std::time::Duration;
 

@@ -243,7 +243,7 @@ async fn a_commit_that_was_dropped_is_taken_up_and_cannot_become_an_abort() {
         () = asked => {}
     }
     let error = producer.abort_transaction().await.unwrap_err();
-    assert!(error.to_string().contains("call commit_transaction"), "{error}");
+    assert!(error.to_string().contains("retry commit_transaction"), "{error}");
     broker.state().faults.clear();
     producer.commit_transaction().await.unwrap();
     producer.begin_transaction().unwrap();

@@ -113,7 +113,7 @@ async fn types_go_through_a_broker_and_a_dropped_wait_loses_nothing() {
     let error = second.value_as::<i64>().unwrap_err();
     assert_eq!(
         error.to_string(),
-        "the value at offset 1 of partition 0 of `t` cannot be read: it has 0 bytes, and a `i64` has 8"
+        "cannot deserialize the value at offset 1 of t-0: got 0 bytes, expected 8 for `i64`"
     );
     assert!(!error.is_retriable());
     assert_eq!(second.key_as::<Option<String>>().unwrap(), None);
@@ -136,7 +136,7 @@ async fn a_send_waits_for_its_format_no_longer_than_it_may_block() {
     assert!(
         error
             .to_string()
-            .starts_with("the key of a record for `t` cannot be written"),
+            .starts_with("cannot serialize the key of a record for topic `t`"),
         "{error}"
     );
 }

@@ -1,4 +1,4 @@
-"""Producer, consumer and admin for Kafka brokers, in the shape of confluent-kafka."""
+"""A Kafka producer, consumer and admin client with the API of confluent-kafka."""
 
 from ._consumer import Consumer
 from ._errors import KafkaError, KafkaException
@@ -22,5 +22,5 @@ __all__ = [
 
 
 def version() -> str:
-    """The version of this package."""
+    """Return the version of this package."""
     return __version__

@@ -36,7 +36,7 @@ def value_of(part: dict[str, Any]) -> Any:
 class Client:
     def __init__(self, config: dict[str, Any] | None = None, **more: Any) -> None:
         if not isinstance(config, dict) and (config is not None or not more):
-            raise TypeError("expected a dict of settings")
+            raise TypeError("expected a configuration dict")
         settings, self._own = _settings.read({**(config or {}), **more})
         self._group = settings.get("group.id")
         self._reads_committed = settings["isolation.level"].lower() == "read_committed"
@@ -50,7 +50,10 @@ class Client:
         return json.loads(cluster.call(name, json.dumps(asked), deadline.left()))
 
     def list_topics(self, topic: str | None = None, timeout: float | None = -1) -> ClusterMetadata:
-        """The brokers and all topics, or one; of one that is not there, `error` says so. It is not made."""
+        """Return the metadata of the brokers and of all topics, or of one topic.
+
+        A topic that does not exist has its `error` set, and is not created.
+        """
         deadline = Deadline(timeout)
         cluster = self._call("metadata" if topic is None else "describe_cluster", None, deadline)
         parts = cluster["topics"] if topic is None else self._call("describe_topics", [topic], deadline)
@@ -64,7 +67,7 @@ class Client:
         return ClusterMetadata(cluster["id"], controller, brokers, topics)
 
     def close(self) -> Any:
-        """Nothing is left to do: connections end with the last reference."""
+        """Do nothing: connections close when the last reference to the client is dropped."""
 
     def __enter__(self):
         return self

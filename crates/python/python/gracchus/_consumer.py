@@ -21,7 +21,7 @@ _LEAVING = 30
 
 
 class Consumer(Client):
-    """Reads records. Any thread may use it; callbacks run in the one that polls."""
+    """A Kafka consumer. Thread-safe; callbacks run in the thread that polls."""
 
     def __init__(self, config: dict[str, Any] | None = None, **more: Any) -> None:
         super().__init__(config, **more)
@@ -54,7 +54,7 @@ class Consumer(Client):
         return consumer
 
     def poll(self, timeout: float | None = -1) -> Message | None:
-        """The next record, or an error in its place; `None` after `timeout` seconds."""
+        """Return the next message, which is a record or an error; `None` after `timeout` seconds."""
         message = (self._opened or self._consumer).next()
         if message is not None:
             return message
@@ -62,7 +62,10 @@ class Consumer(Client):
         return messages[0] if messages else None
 
     def consume(self, num_messages: int = 1, timeout: float | None = -1) -> list[Message]:
-        """Waits for so many records, at most `timeout` seconds. Returns earlier behind an error, and for a rebalance."""
+        """Return up to `num_messages` messages, waiting at most `timeout` seconds.
+
+        Returns early after an error, or for a rebalance.
+        """
         if not 0 <= num_messages <= 1_000_000:
             raise ValueError("num_messages must be between 0 and 1000000 (1M)")
         consumer, deadline = self._consumer, Deadline(timeout)
@@ -162,9 +165,9 @@ class Consumer(Client):
 
     def subscribe(self, topics: list[str], on_assign: OnRebalance | None = None, on_revoke: OnRebalance | None = None,
                   on_lost: OnRebalance | None = None) -> None:
-        """Reads a share of these topics; one that begins with `^` is a regular expression.
+        """Subscribe to topics. A name that starts with `^` is a regular expression.
 
-        `on_assign` may call `assign` or `incremental_assign` with offsets. `on_lost` is `on_revoke` unless given.
+        `on_assign` may call `assign` or `incremental_assign` with offsets. `on_lost` defaults to `on_revoke`.
         """
         if not isinstance(topics, (list, tuple)):
             raise TypeError("expected a list of topics")
@@ -205,7 +208,7 @@ class Consumer(Client):
         self._assigned.difference_update(places)
 
     def unsubscribe(self) -> None:
-        """Gives all partitions up, with `on_revoke`, and leaves the group."""
+        """Revoke all partitions, calling `on_revoke`, and leave the group."""
         with self._polling:
             try:
                 self._rebalance()
@@ -229,7 +232,7 @@ class Consumer(Client):
         self._serve_commits()
 
     def close(self) -> None:
-        """Commits where it does so by itself, and leaves the group. Polls in other threads return."""
+        """Commit if automatic commits are enabled, and leave the group. Polls in other threads return."""
         if self._is_closing:
             return
         self._is_closing = True
@@ -243,7 +246,7 @@ class Consumer(Client):
                 self._opened = self._cluster = None
 
     def assign(self, partitions: list[TopicPartition]) -> None:
-        """Reads these partitions, from their offsets, or else from those that are committed."""
+        """Consume these partitions, from their given offsets or else from the committed offsets."""
         with self._lock:
             if not self._begin_as_member(partitions):
                 self._replace_assignment([], partitions)
@@ -251,22 +254,22 @@ class Consumer(Client):
                 self._consumer.pause(list(set(self._changing[1]).difference(map(place, partitions))))
 
     def incremental_assign(self, partitions: list[TopicPartition]) -> None:
-        """The same, in addition to those that it has."""
+        """Like `assign`, but add the partitions to the current assignment."""
         with self._lock:
             if self._begin_as_member(partitions):
                 return
             if self._assigned.intersection(map(place, partitions)):
-                raise failure(KafkaError._CONFLICT, "one of these partitions is assigned already")
+                raise failure(KafkaError._CONFLICT, "one of these partitions is already assigned")
             self._replace_assignment([] if self._callbacks else list(self._assigned), partitions)
 
     def unassign(self) -> None:
-        """Reads no partition any more. Those of a group come and go as the group says."""
+        """Remove all manually assigned partitions. The group still controls those that it assigned."""
         with self._lock:
             if not self._callbacks:
                 self._replace_assignment([], [])
 
     def incremental_unassign(self, partitions: list[TopicPartition]) -> None:
-        """The same for some."""
+        """Like `unassign`, for the given partitions only."""
         with self._lock:
             if not self._callbacks:
                 self._replace_assignment(list(self._assigned.difference(map(place, partitions))), [])
@@ -278,7 +281,7 @@ class Consumer(Client):
             return False
         if not places <= self._assigned:
             if self._changing:
-                raise failure(KafkaError._STATE, "a member can only assign partitions that its group has given to it")
+                raise failure(KafkaError._STATE, "cannot assign partitions outside this member's group assignment")
             return False
         self._begin_at(partitions)
         return True
@@ -297,41 +300,41 @@ class Consumer(Client):
                 self.seek(partition)
 
     def assignment(self) -> list[TopicPartition]:
-        """The partitions that it has."""
+        """Return the currently assigned partitions."""
         with self._lock:
             return [marked(at) for at in sorted(self._assigned)] if self._consumer else []
 
     def seek(self, partition: TopicPartition) -> None:
-        """Reads on from its offset, which may be `OFFSET_BEGINNING`, `OFFSET_END` or `OFFSET_STORED`."""
+        """Seek to the partition's offset, which may be `OFFSET_BEGINNING`, `OFFSET_END` or `OFFSET_STORED`."""
         target = self.committed([partition])[0] if partition.offset < OFFSET_BEGINNING else partition
         offset, epoch = target.offset, -1 if target.leader_epoch is None else target.leader_epoch
         if offset == OFFSET_INVALID:
             if self._reset not in ("earliest", "latest"):
-                raise failure(KafkaError._NO_OFFSET, "no offset is committed, and auto.offset.reset names no end")
+                raise failure(KafkaError._NO_OFFSET, "no committed offset, and auto.offset.reset is not earliest or latest")
             offset = OFFSET_BEGINNING if self._reset == "earliest" else OFFSET_END
         with self._lock:
             self._consumer.seek(place(partition), offset, epoch)
             self._forget([place(partition)])
 
     def pause(self, partitions: list[TopicPartition]) -> None:
-        """Gives out no records of these partitions until they are resumed."""
+        """Stop returning records from these partitions until they are resumed."""
         with self._lock:
             self._consumer.pause(list(map(place, partitions)))
 
     def resume(self, partitions: list[TopicPartition]) -> None:
-        """Gives them out again, from where they were paused."""
+        """Resume paused partitions from their current position."""
         self._consumer.resume(list(map(place, partitions)))
 
     def position(self, partitions: list[TopicPartition]) -> list[TopicPartition]:
-        """The offset behind the last record that was given out; `OFFSET_INVALID` before the first."""
+        """Return the offset after the last record consumed from each partition; `OFFSET_INVALID` before the first."""
         with self._lock:
             self._note_given()
             return [marked(at, *self._positions.get(at, ())) for at in map(place, partitions)]
 
     def store_offsets(self, message: Message | None = None, offsets: list[TopicPartition] | None = None) -> None:
-        """Says what the next commit without offsets commits. Takes `enable.auto.offset.store=false`."""
+        """Store offsets for the next commit without explicit offsets. Requires `enable.auto.offset.store=false`."""
         if self._own["enable.auto.offset.store"]:
-            raise failure(KafkaError._INVALID_ARG, "storing offsets takes enable.auto.offset.store=false")
+            raise failure(KafkaError._INVALID_ARG, "store_offsets requires enable.auto.offset.store=false")
         if message is None and offsets is None:
             raise ValueError("expected either message or offsets")
         marks = _marks(message, offsets)
@@ -343,14 +346,17 @@ class Consumer(Client):
 
     def commit(self, message: Message | None = None, offsets: list[TopicPartition] | None = None,
                asynchronous: bool = True) -> list[TopicPartition] | None:
-        """Commits behind a message, or these offsets, or else the stored ones. When it waits, it returns them."""
+        """Commit the offset after `message`, or `offsets`, or else the stored offsets.
+
+        A synchronous commit returns the committed offsets.
+        """
         with self._lock:
             self._note_given()
             marks = dict(self._stored) if message is None and offsets is None else _marks(message, offsets)
             if not marks:
                 if asynchronous:
                     return None
-                raise failure(KafkaError._NO_OFFSET, "no offset is stored that is not committed")
+                raise failure(KafkaError._NO_OFFSET, "no stored offsets to commit")
             commit = self._consumer.commit(list(marks.items()))
             self._commits.append((commit, marks))
         if asynchronous:
@@ -385,21 +391,24 @@ class Consumer(Client):
                 self._own["on_commit"](error, [marked(at, *it) for at, it in marks.items()])
 
     def committed(self, partitions: list[TopicPartition], timeout: float | None = -1) -> list[TopicPartition]:
-        """What the group has committed; `OFFSET_INVALID` where it has nothing."""
+        """Return the group's committed offsets; `OFFSET_INVALID` for a partition without one."""
         places = list(map(place, partitions))
         marks = dict(self._consumer.committed(places, timeout))
         return [marked(at, *marks.get(at, ())) for at in places]
 
     def get_watermark_offsets(self, partition: TopicPartition, timeout: float | None = -1,
                               cached: bool = False) -> tuple[int, int]:
-        """The first offset, and the one behind the last record. Asks the leader, whatever `cached` says."""
+        """Return the low and high offsets of a partition. Always queries the leader; `cached` is ignored."""
         deadline = Deadline(timeout)
         ends = (self._list_offsets([[*place(partition), end]], deadline) for end in (OFFSET_BEGINNING, OFFSET_END))
         low, high = (value_of(found[place(partition)])[0] for found in ends)
         return low, high
 
     def offsets_for_times(self, partitions: list[TopicPartition], timeout: float | None = -1) -> list[TopicPartition]:
-        """For timestamps in the place of offsets, the first records that are not older; `OFFSET_END` without one."""
+        """Look up offsets by the timestamp in each partition's `offset`.
+
+        Returns the offset of the first record at or after the timestamp, or `OFFSET_END` if there is none.
+        """
         found = self._list_offsets([[*place(it), it.offset] for it in partitions], Deadline(timeout))
         parts = ((at, found[at]) for at in map(place, partitions))
         return [TopicPartition(*at, it["ok"][0] if "ok" in it else OFFSET_INVALID, error=error_of(it)) for at, it in parts]
@@ -409,14 +418,14 @@ class Consumer(Client):
         return {(topic, index): part for topic, index, part in self._call("list_offsets", asked, deadline)}
 
     def consumer_group_metadata(self) -> Any:
-        """Who it is in its group, for `Producer.send_offsets_to_transaction`."""
+        """Return the group metadata for `Producer.send_offsets_to_transaction`."""
         member = self._consumer.member()
         if member is None:
             raise failure(KafkaError._UNKNOWN_GROUP, "this consumer has no group; set group.id")
         return member
 
     def memberid(self) -> str | None:
-        """The name that the group has given to it."""
+        """Return the member id that the group coordinator assigned."""
         return self.consumer_group_metadata()[2] or None
 
 

@@ -1,4 +1,4 @@
-"""Errors under librdkafka's names and numbers. Those that begin with `_` are a client's own, the others a broker's."""
+"""Errors with librdkafka's names and codes. Names that start with `_` are client errors; the rest are broker errors."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class _Codes(type):
 
 
 class KafkaError(metaclass=_Codes):
-    """An error or event. It is not raised itself: `KafkaException.args[0]` is one. Equal to its code."""
+    """An error or event. It is not raised directly, but as `KafkaException.args[0]`. Compares equal to its code."""
 
     def __init__(self, error: int, reason: builtins.str | None = None, fatal: bool = False, retriable: bool = False,
                  txn_requires_abort: bool = False) -> None:
@@ -40,27 +40,27 @@ class KafkaError(metaclass=_Codes):
         self._fatal, self._retriable, self._requires_abort = fatal, retriable, txn_requires_abort
 
     def code(self) -> int:
-        """One of this class's constants."""
+        """Return the error code, one of this class's constants."""
         return self._code
 
     def name(self) -> builtins.str:
-        """The name of that constant."""
+        """Return the name of the error code."""
         return _NAMES.get(self._code, f"ERR_{self._code}?")
 
     def str(self) -> builtins.str:
-        """What happened, for people."""
+        """Return the human-readable error message."""
         return self._reason or self.name().strip("_").replace("_", " ").lower()
 
     def fatal(self) -> bool:
-        """Whether the producer can do nothing more."""
+        """Return whether the error is fatal, so that the producer cannot be used again."""
         return self._fatal
 
     def retriable(self) -> bool:
-        """Whether the same call may succeed later."""
+        """Return whether retrying the call may succeed."""
         return self._retriable
 
     def txn_requires_abort(self) -> bool:
-        """Whether the transaction must be aborted."""
+        """Return whether the transaction must be aborted."""
         return self._requires_abort
 
     def __eq__(self, other: object) -> bool:
@@ -79,7 +79,7 @@ for _code, _name in _NAMES.items():
 
 
 class KafkaException(Exception):
-    """What is raised for a `KafkaError`, which is `args[0]`."""
+    """The exception that wraps a `KafkaError`, available as `args[0]`."""
 
 
 def failure(code: int, text: str) -> KafkaException:

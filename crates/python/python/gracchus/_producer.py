@@ -15,7 +15,7 @@ OnDelivery = Callable[[Optional[KafkaError], Message], Any]
 
 
 class Producer(Client):
-    """Sends records. Any thread may use it. What is not flushed when it goes is lost."""
+    """A Kafka producer. Thread-safe. Records that are not flushed before it is destroyed are lost."""
 
     def __init__(self, config: dict[str, Any] | None = None, **more: Any) -> None:
         super().__init__(config, **more)
@@ -29,9 +29,10 @@ class Producer(Client):
     def produce(self, topic: str, value: Data = None, key: Data = None, partition: int = -1,
                 callback: OnDelivery | None = None, on_delivery: OnDelivery | None = None, timestamp: int = 0,
                 headers: dict[str, Data] | list[tuple[str, Data]] | None = None) -> None:
-        """Takes a record and never waits: raises `BufferError` when the queue is full.
+        """Queue a record without blocking. Raises `BufferError` if the queue is full.
 
-        `on_delivery(error, message)` is called by `poll` or `flush`, also when the topic is missing or no broker answers.
+        `poll` or `flush` calls `on_delivery(error, message)`, even if the topic does not exist or no broker
+        is reachable.
         """
         if self._is_closed:
             raise RuntimeError("Producer has been closed")
@@ -43,47 +44,47 @@ class Producer(Client):
         self._producer.produce((topic, value, key, partition, callback, timestamp, headers))
 
     def poll(self, timeout: float | None = -1) -> int:
-        """Calls back for records that have ended, and counts them; waits `timeout` seconds for the first."""
+        """Run pending delivery callbacks and return their number. Waits up to `timeout` seconds for the first."""
         return self._producer.poll(timeout)
 
     def flush(self, timeout: float | None = -1) -> int:
-        """Polls until all records have ended or the time is over; returns how many are left."""
+        """Poll until all records are delivered or have failed, or until the timeout. Returns the number remaining."""
         return self._producer.flush(timeout)
 
     def __len__(self) -> int:
-        """The records that are under way or wait for their callback."""
+        """Return the number of records awaiting delivery or their callback."""
         return len(self._producer)
 
     def __bool__(self) -> bool:
         return True
 
     def close(self) -> bool:
-        """Flushes, and takes no more records."""
+        """Flush, and reject further records."""
         self.flush()
         self._is_closed = True
         return True
 
     def init_transactions(self, timeout: float | None = -1) -> None:
-        """Takes over the `transactional.id`, and fences whoever had it."""
+        """Initialize transactions, and fence any previous producer with the same `transactional.id`."""
         self._producer.init_transactions(timeout)
 
     def begin_transaction(self) -> None:
-        """Opens a transaction, to which all records belong until it ends."""
+        """Begin a transaction, which includes all records produced until it is committed or aborted."""
         self._producer.begin_transaction()
 
     def send_offsets_to_transaction(self, positions: list[TopicPartition], group_metadata: Any,
                                     timeout: float | None = -1) -> None:
-        """Commits a group's offsets with the transaction. `group_metadata` is `Consumer.consumer_group_metadata()`."""
+        """Commit a group's offsets with the transaction. `group_metadata` is `Consumer.consumer_group_metadata()`."""
         offsets = [(place(it), mark(it)) for it in positions if it.offset >= 0]
         if offsets:
             self._producer.send_offsets(offsets, group_metadata, timeout)
 
     def commit_transaction(self, timeout: float | None = -1) -> None:
-        """Flushes and commits. Of an error, `retriable()`, `txn_requires_abort()` and `fatal()` say what to do."""
+        """Flush and commit the transaction. On an error, check `retriable()`, `txn_requires_abort()` and `fatal()`."""
         deadline = Deadline(timeout)
         left = self._producer.flush(timeout)
         if left:
-            raise failure(KafkaError._TIMED_OUT, f"{left} records of the transaction are not delivered yet; commit again")
+            raise failure(KafkaError._TIMED_OUT, f"{left} records of the transaction are not delivered yet; retry the commit")
         try:
             self._producer.commit_transaction(deadline.left())
         except KafkaException as exception:
@@ -99,7 +100,7 @@ class Producer(Client):
             raise
 
     def abort_transaction(self, timeout: float | None = -1) -> None:
-        """Gives the transaction up; its records that are not sent yet fail."""
+        """Abort the transaction. Its unsent records fail."""
         self._producer.abort_transaction(timeout)
         self._producer.poll(0)
 

@@ -85,7 +85,7 @@ def _like(default: Any, name: str, value: Any) -> Any:
     try:
         return _TRUTHS[str(value).lower()] if isinstance(default, bool) else int(value)
     except (KeyError, ValueError):
-        raise failure(KafkaError._INVALID_ARG, f"`{value}` cannot be the value of `{name}`") from None
+        raise failure(KafkaError._INVALID_ARG, f"invalid value `{value}` for `{name}`") from None
 
 
 def _translated(name: str, value: Any) -> dict[str, Any]:
@@ -108,7 +108,7 @@ def _translated(name: str, value: Any) -> dict[str, Any]:
         return {name: _like(True, name, value)}
     if name == "enable.ssl.certificate.verification":
         if not _like(True, name, value):
-            raise failure(KafkaError._INVALID_ARG, "certificates are always verified; name the authority in ssl.ca.location")
+            raise failure(KafkaError._INVALID_ARG, "certificates are always verified; set ssl.ca.location to the CA file")
         return {}
     if name == "ssl.endpoint.identification.algorithm" and str(value).lower() == "none":
         return {name: ""}

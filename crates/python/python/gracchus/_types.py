@@ -15,7 +15,7 @@ TIMESTAMP_NOT_AVAILABLE, TIMESTAMP_CREATE_TIME, TIMESTAMP_LOG_APPEND_TIME = 0, 1
 @total_ordering
 @dataclass(eq=False)
 class TopicPartition:
-    """A partition, perhaps with an offset. Compared and hashed by topic and partition alone."""
+    """A topic partition with an optional offset. Compared and hashed by topic and partition only."""
 
     topic: str
     partition: int = -1
@@ -43,7 +43,7 @@ def place(partition: TopicPartition) -> tuple[str, int]:
 
 
 def mark(partition: TopicPartition) -> tuple[int, int, str]:
-    """What is committed of it: offset, leader epoch, metadata."""
+    """Return the fields of a commit: offset, leader epoch and metadata."""
     return partition.offset, -1 if partition.leader_epoch is None else partition.leader_epoch, partition.metadata or ""
 
 

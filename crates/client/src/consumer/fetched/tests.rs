@@ -129,7 +129,7 @@ fn a_batch_that_was_changed_on_the_way_is_an_error_that_names_the_place() {
     next_record(&mut damaged).unwrap_err();
     // Asking again does not lead past it.
     let text = next_record(&mut damaged).unwrap_err().to_string();
-    assert!(text.contains("t-0 cannot be read at offset 3"), "{text}");
+    assert!(text.contains("cannot read t-0 at offset 3"), "{text}");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-"""Administration, in the shape of `confluent_kafka.admin`."""
+"""The admin client, with the API of `confluent_kafka.admin`."""
 
 from .._errors import KafkaError, KafkaException
 from .._types import BrokerMetadata, ClusterMetadata, PartitionMetadata, TopicMetadata

@@ -37,9 +37,9 @@ Call = Callable[[str, Any], Any]
 
 
 class AdminClient(Client):
-    """Administers a cluster. Calls return at once, with `concurrent.futures.Future`s.
+    """A Kafka admin client. Calls return immediately, with `concurrent.futures.Future` objects.
 
-    All take `request_timeout`, in seconds, which is 60 unless given.
+    Every call accepts `request_timeout`, in seconds (default: 60).
     """
 
     def _each(self, keys: Iterable, options: dict, answer: Callable[[Call, Any], Any],
@@ -51,7 +51,7 @@ class AdminClient(Client):
             raise TypeError("expected a list, not a str")
         futures: dict[Any, Future] = {key: Future() for key in keys}
         if not futures:
-            raise ValueError("expected a list that is not empty")
+            raise ValueError("expected a non-empty list")
         for future in futures.values():
             future.set_running_or_notify_cancel()
         deadline = Deadline(options.get("request_timeout") or 60 + max(options.get("operation_timeout") or 0, 0))
@@ -80,11 +80,11 @@ class AdminClient(Client):
                           lambda call: _parts(call(name, asked)))
 
     def poll(self, timeout: float | None = -1) -> int:
-        """There are no callbacks to serve."""
+        """Do nothing: the admin client has no callbacks."""
         return 0
 
     def create_topics(self, new_topics: list[NewTopic], validate_only: bool = False, **options: Any) -> dict[str, Future]:
-        """Futures of `None`, by topic."""
+        """Create topics. Returns futures of `None`, by topic."""
         def row(it: NewTopic) -> list:
             numbers = [None if it.replica_assignment or n == -1 else n for n in (it.num_partitions, it.replication_factor)]
             config = [(name, text(value)) for name, value in (it.config or {}).items()]
@@ -94,18 +94,18 @@ class AdminClient(Client):
         return self._by_name([it.topic for it in new_topics], "create_topics", asked, options)
 
     def delete_topics(self, topics: list[str], **options: Any) -> dict[str, Future]:
-        """Futures of `None`, by topic."""
+        """Delete topics. Returns futures of `None`, by topic."""
         return self._by_name(topics, "delete_topics", list(topics), options)
 
     def create_partitions(self, new_partitions: list[NewPartitions], validate_only: bool = False,
                           **options: Any) -> dict[str, Future]:
-        """Futures of `None`, by topic."""
+        """Add partitions to topics. Returns futures of `None`, by topic."""
         rows = [[it.topic, it.new_total_count, it.replica_assignment or []] for it in new_partitions]
         asked = {"topics": rows, "validate_only": bool(validate_only)}
         return self._by_name([it.topic for it in new_partitions], "create_partitions", asked, options)
 
     def describe_topics(self, topics: TopicCollection, **options: Any) -> dict[str, Future]:
-        """Futures of `TopicDescription`, by topic."""
+        """Describe topics. Returns futures of `TopicDescription`, by topic."""
         names = list(topics.topic_names)
 
         def ask(call: Call) -> tuple:
@@ -127,7 +127,7 @@ class AdminClient(Client):
         return self._each(names, options, answer, ask)
 
     def describe_cluster(self, **options: Any) -> Future:
-        """A future of `DescribeClusterResult`."""
+        """Describe the cluster. Returns a future of `DescribeClusterResult`."""
         def answer(call: Call) -> DescribeClusterResult:
             cluster = call("describe_cluster", None)
             nodes, allowed = _nodes(cluster), None
@@ -138,19 +138,19 @@ class AdminClient(Client):
         return self._one(options, answer)
 
     def describe_configs(self, resources: list[ConfigResource], **options: Any) -> dict[ConfigResource, Future]:
-        """Futures of a dict of `ConfigEntry` by name."""
+        """Describe the configuration of resources. Returns futures of a dict of `ConfigEntry` by name."""
         return self._each(resources, options, _configs)
 
     def incremental_alter_configs(self, resources: list[ConfigResource], validate_only: bool = False,
                                   **options: Any) -> dict[ConfigResource, Future]:
-        """Applies each resource's `incremental_configs`. Futures of `None`."""
+        """Apply each resource's `incremental_configs`. Returns futures of `None`."""
         changes = {resource: [(it.name, it.incremental_operation.name, it.value) for it in resource.incremental_configs]
                    for resource in resources}
         return self._each(resources, options, lambda call, it: _alter(call, it, changes[it], validate_only))
 
     def alter_configs(self, resources: list[ConfigResource], validate_only: bool = False,
                       **options: Any) -> dict[ConfigResource, Future]:
-        """Sets each resource's `set_config`, and takes all its other settings back. Futures of `None`."""
+        """Apply each resource's `set_config`, and delete all its other overrides. Returns futures of `None`."""
         def answer(call: Call, resource: ConfigResource) -> None:
             own = {ResourceType.TOPIC: 1, ResourceType.GROUP: 8}.get(resource.restype, 2 if resource.name else 3)
             wanted = resource.set_config_dict
@@ -162,7 +162,7 @@ class AdminClient(Client):
 
     def list_consumer_groups(self, states: Iterable[ConsumerGroupState] | None = None,
                              types: Iterable[ConsumerGroupType] | None = None, **options: Any) -> Future:
-        """A future of `ListConsumerGroupsResult`."""
+        """List consumer groups. Returns a future of `ListConsumerGroupsResult`."""
         def answer(call: Call) -> ListConsumerGroupsResult:
             groups = [ConsumerGroupListing(name, not protocol, _state(state), _TYPES[kind.lower()])
                       for name, protocol, state, kind in call("list_groups", {"states": [], "types": []})
@@ -173,7 +173,7 @@ class AdminClient(Client):
         return self._one(options, answer)
 
     def list_groups(self, group: str | None = None, timeout: float | None = -1) -> list[GroupMetadata]:
-        """Waits, and describes all consumer groups, or one."""
+        """Describe all consumer groups, or one. Blocks until the result is available."""
         deadline, groups = Deadline(timeout), []
         for name, protocol, _, kind in self._call("list_groups", {"states": [], "types": []}, deadline):
             if group in (None, name) and kind.lower() in _TYPES:
@@ -183,7 +183,7 @@ class AdminClient(Client):
         return groups
 
     def describe_consumer_groups(self, group_ids: list[str], **options: Any) -> dict[str, Future]:
-        """Futures of `ConsumerGroupDescription`; a group that is not there is `DEAD`."""
+        """Describe groups. Returns futures of `ConsumerGroupDescription`; a group that does not exist is `DEAD`."""
         def assignment(places: list | None) -> MemberAssignment | None:
             return None if places is None else MemberAssignment([TopicPartition(*at) for at in places])
 
@@ -202,12 +202,15 @@ class AdminClient(Client):
         return self._each(group_ids, options, answer)
 
     def delete_consumer_groups(self, group_ids: list[str], **options: Any) -> dict[str, Future]:
-        """Futures of `None`, by group."""
+        """Delete groups. Returns futures of `None`, by group."""
         return self._each(group_ids, options, lambda call, name: call("delete_group", name))
 
     def list_consumer_group_offsets(self, list_consumer_group_offsets_request: list[ConsumerGroupTopicPartitions],
                                     **options: Any) -> dict[str, Future]:
-        """Futures of `ConsumerGroupTopicPartitions`, by group: of the partitions named, or of all that have an offset."""
+        """List the committed offsets of the given partitions, or of all that have one.
+
+        Returns futures of `ConsumerGroupTopicPartitions`, by group.
+        """
         wanted = {it.group_id: it.topic_partitions for it in list_consumer_group_offsets_request}
 
         def answer(call: Call, name: str) -> ConsumerGroupTopicPartitions:
@@ -219,7 +222,11 @@ class AdminClient(Client):
 
     def alter_consumer_group_offsets(self, alter_consumer_group_offsets_request: list[ConsumerGroupTopicPartitions],
                                      **options: Any) -> dict[str, Future]:
-        """Futures of `ConsumerGroupTopicPartitions`, by group, whose partitions have an `error` where they failed."""
+        """Alter committed offsets.
+
+        Returns futures of `ConsumerGroupTopicPartitions`, by group. A partition that failed has its `error`
+        set.
+        """
         wanted = {group.group_id: {place(it): mark(it) for it in group.topic_partitions}
                   for group in alter_consumer_group_offsets_request}
 
@@ -242,39 +249,43 @@ class AdminClient(Client):
     def list_offsets(self, topic_partition_offsets: dict[TopicPartition, OffsetSpec],
                      isolation_level: IsolationLevel = IsolationLevel.READ_UNCOMMITTED,
                      **options: Any) -> dict[TopicPartition, Future]:
-        """Futures of `ListOffsetsResultInfo`."""
+        """Look up offsets. Returns futures of `ListOffsetsResultInfo`."""
         rows = [[*place(it), spec._value] for it, spec in topic_partition_offsets.items()]
         asked = {"partitions": rows, "committed": isolation_level == IsolationLevel.READ_COMMITTED}
         return self._by_partition(topic_partition_offsets, "list_offsets", asked, options,
                                   lambda it: ListOffsetsResultInfo(it[0], it[1], it[2] if it[2] >= 0 else None))
 
     def delete_records(self, topic_partition_offsets: list[TopicPartition], **options: Any) -> dict[TopicPartition, Future]:
-        """Deletes the records before each offset, or all for `OFFSET_END`. Futures of `DeletedRecords`."""
+        """Delete the records before each offset, or all for `OFFSET_END`. Returns futures of `DeletedRecords`."""
         rows = [[*place(it), it.offset] for it in topic_partition_offsets]
         return self._by_partition(topic_partition_offsets, "delete_records", rows, options, DeletedRecords)
 
     def elect_leaders(self, election_type: ElectionType, partitions: list[TopicPartition] | None = None,
                       **options: Any) -> Future:
-        """A future of a dict that has a `KafkaError` or `None` for each partition."""
+        """Elect leaders. Returns a future of a dict with a `KafkaError` or `None` for each partition."""
         asked = {"type": election_type.value, "partitions": None if partitions is None else list(map(place, partitions))}
         return self._one(options, lambda call: {
             marked(at): error_of(part) for at, part in _parts(call("elect_leaders", asked)).items()})
 
     def create_acls(self, acls: list[AclBinding], **options: Any) -> dict[AclBinding, Future]:
-        """Futures of `None`."""
+        """Create ACLs. Returns futures of `None`."""
         return self._each(acls, options, lambda call, it: call("create_acl", _acl(it)))
 
     def describe_acls(self, acl_binding_filter: AclBindingFilter, **options: Any) -> Future:
-        """A future of a list of `AclBinding`."""
+        """Describe the ACLs that match a filter. Returns a future of a list of `AclBinding`."""
         return self._one(options, lambda call: [AclBinding(*row) for row in call("describe_acls", _acl(acl_binding_filter))])
 
     def delete_acls(self, acl_binding_filters: list[AclBindingFilter], **options: Any) -> dict[AclBindingFilter, Future]:
-        """Futures of the lists of `AclBinding` that are gone."""
+        """Delete the ACLs that match the filters. Returns futures of lists of the deleted `AclBinding` objects."""
         return self._each(acl_binding_filters, options,
                           lambda call, it: [AclBinding(*row) for row in call("delete_acls", _acl(it))])
 
     def describe_user_scram_credentials(self, users: list[str] | None = None, **options: Any) -> Any:
-        """Futures of `UserScramCredentialsDescription` by user; without users, one future of a dict of all."""
+        """Describe SCRAM credentials.
+
+        Returns futures of `UserScramCredentialsDescription`, by user. Without users, returns one future of a
+        dict of all users.
+        """
         def answer(parts: dict, user: str) -> UserScramCredentialsDescription:
             infos = [ScramCredentialInfo(ScramMechanism(code), iterations) for code, iterations in value_of(parts[user])]
             return UserScramCredentialsDescription(user, infos)
@@ -289,7 +300,7 @@ class AdminClient(Client):
 
     def alter_user_scram_credentials(self, alterations: list[UserScramCredentialAlteration],
                                      **options: Any) -> dict[str, Future]:
-        """Futures of `None`, by user. Passwords are UTF-8."""
+        """Alter SCRAM credentials. Passwords are UTF-8. Returns futures of `None`, by user."""
         changes: dict[str, list] = {}
         for it in alterations:
             if isinstance(it, UserScramCredentialUpsertion):

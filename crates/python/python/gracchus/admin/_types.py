@@ -1,4 +1,4 @@
-"""What an admin is told, and what it answers."""
+"""The argument and result types of the admin client."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from .._types import BrokerMetadata, ConsumerGroupState, ConsumerGroupType, Node
 
 
 class ResourceType(Enum):
-    """In an ACL, `BROKER` is the cluster."""
+    """The type of a resource. In an ACL, `BROKER` means the cluster."""
 
     UNKNOWN, ANY, TOPIC, GROUP, BROKER, TRANSACTIONAL_ID, DELEGATION_TOKEN, USER = range(8)
 
@@ -48,12 +48,12 @@ def _member(kind: Any, given: Any) -> Any:
     try:
         return kind[given.upper()] if isinstance(given, str) else kind(given)
     except KeyError:
-        raise ValueError(f"`{given}` is no {kind.__name__}") from None
+        raise ValueError(f"`{given}` is not a valid {kind.__name__}") from None
 
 
 @dataclass
 class NewTopic:
-    """-1 leaves a number to the broker."""
+    """A topic to create. A partition count or replication factor of -1 uses the broker's default."""
 
     topic: str
     num_partitions: int = -1
@@ -71,7 +71,7 @@ class NewPartitions:
 
 @dataclass
 class ConfigEntry:
-    """`source` is the number of a `ConfigSource`."""
+    """A configuration key and its value. `source` is the integer value of a `ConfigSource`."""
 
     name: str
     value: str | None
@@ -86,7 +86,7 @@ class ConfigEntry:
 
 @dataclass(unsafe_hash=True)
 class ConfigResource:
-    """What has settings, and how they are to change. Compared by type and name."""
+    """A resource that has a configuration, with the changes to apply. Compared by type and name."""
 
     Type = ResourceType
 
@@ -125,12 +125,12 @@ class AclBinding:
 
 
 class AclBindingFilter(AclBinding):
-    """`None` and `ANY` match everything."""
+    """A filter for ACLs. `None` and `ANY` match everything."""
 
 
 @dataclass(frozen=True)
 class OffsetSpec:
-    """Which offset of a partition is asked for."""
+    """The offset to look up in a partition."""
 
     _value: int
 
@@ -258,7 +258,7 @@ class UserScramCredentialAlteration:
 
 @dataclass
 class UserScramCredentialUpsertion(UserScramCredentialAlteration):
-    """The salt is always a random one."""
+    """A SCRAM credential to create or replace. The salt is always random."""
 
     scram_credential_info: ScramCredentialInfo
     password: bytes = field(repr=False)
