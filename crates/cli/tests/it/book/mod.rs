@@ -53,6 +53,7 @@ followed! {
     quorum_can_be_followed: "docs/operations/quorum.md",
     restarts_and_upgrades_can_be_followed: "docs/operations/restarts-and-upgrades.md",
     running_a_node_can_be_followed: "docs/operations/running-a-node.md",
+    securing_an_existing_cluster_can_be_followed: "docs/operations/securing-an-existing-cluster.md",
     security_can_be_followed: "docs/operations/security.md",
     troubleshooting_can_be_followed: "docs/operations/troubleshooting.md",
     zookeeper_can_be_followed: "docs/operations/zookeeper.md",
