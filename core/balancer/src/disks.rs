@@ -93,7 +93,7 @@ impl<'a> Loads<'a> {
             .partition_point(|part| self.parts[*part].bytes <= largest);
         let part = from.parts.remove(fitting.checked_sub(1)?);
         let reason = format!(
-            "{} holds {} where its share is {}, {} holds {}",
+            "{} holds {} (target {}), {} holds {}",
             from.dir.path,
             amount(from.bytes),
             amount(from.share),

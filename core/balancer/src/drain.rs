@@ -30,7 +30,7 @@ impl Loads<'_> {
         if let Some(to) = partition.adding.iter().find(|id| !self.is_up(**id)) {
             // Whoever began it: a drain waits for it, and its target is not expected back or was not asked for by name.
             let is_ours = partition.moved_for.is_some() || drains || self.leaves(*to);
-            return is_ours.then(|| (Purpose::TargetDown, format!("its target, broker {to}, is down")));
+            return is_ours.then(|| (Purpose::TargetDown, format!("target broker {to} is offline")));
         }
         if let Some(Obstacle::OutOfSync(lacking)) = self.hindrance(partition, None)
             && drains
@@ -38,11 +38,11 @@ impl Loads<'_> {
             && self.leaves(lacking)
             && !self.is_up(lacking)
         {
-            let reason = format!("the replica of broker {lacking}, which is down, has to be replaced first");
+            let reason = format!("the replica on offline broker {lacking} must be replaced first");
             return Some((Purpose::Unwanted, reason));
         }
         let reason = match partition.moved_for? {
-            _ if partition.adding.iter().any(|id| self.leaves(*id)) => "its target is drained",
+            _ if partition.adding.iter().any(|id| self.leaves(*id)) => "the target broker is draining",
             Purpose::Drain if !drains => "the drain was cancelled",
             Purpose::Evenness if aim == Aim::Drain => "the balancer was stopped",
             _ => return None,
@@ -101,11 +101,11 @@ impl Loads<'_> {
 
     fn why_drained(&self, from: usize, is_narrower: bool) -> String {
         let racks = if is_narrower {
-            ", and fewer racks stay than the partition lies in"
+            ", and the remaining brokers span fewer racks than the partition does"
         } else {
             ""
         };
-        format!("broker {} is drained{racks}", self.nodes[from].id)
+        format!("broker {} is draining{racks}", self.nodes[from].id)
     }
 
     /// From which node to which a replica goes; nothing where it is on its way.

@@ -43,7 +43,7 @@ impl Loads<'_> {
             };
             let candidates = self.candidates(at);
             if let Some(to) = candidates.min_by_key(|it| (Some(*it) != leader, self.nodes[*it].leaders)) {
-                let reason = format!("the disk of broker {} is slow", self.nodes[slow].id);
+                let reason = format!("broker {} has a slow disk", self.nodes[slow].id);
                 let action = self.led(at, to);
                 steps.push(self.step(at, action, Purpose::Pace, reason));
             }
@@ -65,7 +65,7 @@ impl Loads<'_> {
                 };
                 let (from, node) = (&self.nodes[from], &self.nodes[to]);
                 let (purpose, again) = match node.pace {
-                    Pace::Recovered => (Purpose::Pace, ", and its disk is no longer slow"),
+                    Pace::Recovered => (Purpose::Pace, ", and its disk has recovered"),
                     Pace::Usual | Pace::Slow => (Purpose::Evenness, ""),
                 };
                 let reason = format!(
@@ -114,7 +114,7 @@ impl Loads<'_> {
                 && part.facts.leader != Some(self.nodes[first].id)
             {
                 let action = self.led(at, first);
-                let reason = "it is the preferred leader, and in sync".to_owned();
+                let reason = "the preferred leader is in the ISR".to_owned();
                 steps.push(self.step(at, action, Purpose::Evenness, reason));
             }
         }

@@ -60,11 +60,11 @@ impl<'a> Node<'a> {
     pub(crate) fn refuses(&self, bytes: i128) -> Option<&'static str> {
         let is_full = |spare: i128| bytes > SMALL && bytes > spare.min(self.spare_in_one);
         [
-            (self.leaves, "is drained"),
-            (!self.is_up, "is down"),
-            (self.dirs.is_empty(), "does not answer"),
+            (self.leaves, "is draining"),
+            (!self.is_up, "is offline"),
+            (self.dirs.is_empty(), "is unreachable"),
             (!self.has_open_dir, "has only cordoned or failed log directories"),
-            (self.spare.is_some_and(is_full), "has no room for it"),
+            (self.spare.is_some_and(is_full), "has too little disk space"),
         ]
         .into_iter()
         .find_map(|(is_so, why)| is_so.then_some(why))

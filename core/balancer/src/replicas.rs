@@ -34,7 +34,7 @@ impl Loads<'_> {
             }
             if let Some((from, to)) = self.wider(part, &sharing) {
                 let reason = format!(
-                    "broker {} is in the rack of another replica, and broker {} in one that has none",
+                    "broker {} shares a rack with another replica; broker {} is in a rack with none",
                     self.nodes[from].id, self.nodes[to].id
                 );
                 let action = self.moved(part, from, to);

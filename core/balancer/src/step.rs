@@ -118,10 +118,10 @@ pub enum Wait {
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Action::Move { from, to, .. } => write!(f, "move from broker {from} to broker {to}"),
-            Action::Lead { to, .. } => write!(f, "have broker {to} lead"),
+            Action::Move { from, to, .. } => write!(f, "reassign from broker {from} to broker {to}"),
+            Action::Lead { to, .. } => write!(f, "elect broker {to} as leader"),
             Action::Shift { broker, from, to } => write!(f, "move from {from} to {to} on broker {broker}"),
-            Action::Cancel => f.write_str("cancel the move"),
+            Action::Cancel => f.write_str("cancel the reassignment"),
         }
     }
 }
@@ -145,34 +145,36 @@ impl fmt::Display for Obstacle {
         match self {
             Obstacle::TooFewBrokers { replicas, brokers } => write!(
                 f,
-                "its replication factor is {replicas}, and the brokers that stay are {brokers}; add a broker, or give it \
-                 fewer replicas with `gracchus partition move`"
+                "replication factor {replicas} exceeds the number of remaining brokers ({brokers}); add a \
+                 broker, or lower it with `gracchus partition move`"
             ),
             Obstacle::Offline => f.write_str(
-                "it has no leader to copy from; start a broker that holds it, or give up what only that one has with \
-                 `gracchus partition elect TOPIC:N --unclean` (where no other broker holds it, after `gracchus partition \
-                 move TOPIC:N --to BROKER --no-wait`), or delete its topic",
+                "the partition has no leader to replicate from; start a broker that hosts it, or accept \
+                 data loss with `gracchus partition elect TOPIC:N --unclean` (if no other broker hosts it, \
+                 first run `gracchus partition move TOPIC:N --to BROKER --no-wait`), or delete the topic",
             ),
             Obstacle::NoTaker(brokers) => {
-                write!(f, "no broker can take it: {}; see to that, or add a broker", each(brokers))
+                write!(f, "no eligible broker: {}; fix that, or add a broker", each(brokers))
             }
             Obstacle::Racks(brokers) => write!(
                 f,
-                "it would lie in fewer racks than it can: {}; see to that, or add a broker in a rack that it lacks",
+                "the partition would span too few racks: {}; fix that, or add a broker in a rack that has \
+                 no replica",
                 each(brokers)
             ),
             Obstacle::Reassigned => f.write_str(
-                "a reassignment that keeps it on this broker is running; wait for that to end, or cancel it",
+                "a running reassignment keeps the replica on this broker; wait for it to complete, or \
+                 cancel it",
             ),
             Obstacle::TargetDown(broker) => write!(
                 f,
-                "it is being moved to broker {broker}, which is down; start that, or cancel the move unless the balancer \
-                 does within a minute"
+                "the reassignment's target, broker {broker}, is offline; start it, or cancel the \
+                 reassignment if the balancer does not within a minute"
             ),
             Obstacle::OutOfSync(broker) => write!(
                 f,
-                "it is copied, but would be left with too few replicas in sync; bring broker {broker} back, drain it too, or \
-                 lower min.insync.replicas"
+                "the new replica has caught up, but the ISR would be too small; restart broker {broker}, \
+                 drain it too, or lower min.insync.replicas"
             ),
         }
     }
@@ -183,16 +185,16 @@ impl fmt::Display for Wait {
         match self {
             Wait::Down(id) => write!(
                 f,
-                "broker {id} is down; start it, or give it up with `gracchus broker drain {id}`"
+                "broker {id} is offline; start it, or run `gracchus broker drain {id}`"
             ),
-            Wait::Silent(id) => write!(f, "broker {id} does not tell what its disks hold"),
+            Wait::Silent(id) => write!(f, "broker {id} has not described its log directories"),
             Wait::UnderReplicated(count, first) => {
-                write!(f, "partitions lack replicas in sync: {count}, such as {first}")
+                write!(f, "under-replicated partitions: {count}, such as {first}")
             }
             Wait::Reassignments(count, first) => {
                 write!(
                     f,
-                    "reassignments of others are running: {count}, such as that of {first}"
+                    "other reassignments in progress: {count}, such as {first}"
                 )
             }
         }

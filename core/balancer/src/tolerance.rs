@@ -15,7 +15,7 @@ pub fn unevenness(facts: &Facts, settings: &Settings) -> Option<String> {
         let mut nodes = sharing.iter().map(|at| &loads.nodes[*at]);
         let node = nodes.find(|node| (node.bytes - share).abs() > settings.slack_in_bytes(share))?;
         let (id, has, share) = (node.id, amount(node.bytes), amount(share));
-        Some(format!("broker {id} has {has} where its share is {share}"))
+        Some(format!("broker {id} has {has} (target {share})"))
     };
     let counted = loads.count_beyond(&sharing, "replicas", |at| loads.nodes[at].replicas);
     counted
@@ -32,14 +32,14 @@ impl Loads<'_> {
         let furthest = nodes.iter().copied().max_by_key(|at| (of(*at) - share).abs())?;
         let (id, has) = (self.nodes[furthest].id, of(furthest));
         ((has - share).abs() > self.settings.slack_in_replicas(share))
-            .then(|| format!("broker {id} has {has} {what} where its share is {share}"))
+            .then(|| format!("broker {id} has {has} {what} (target {share})"))
     }
 
     fn racks_beyond(&self, sharing: &[usize]) -> Option<String> {
         let narrow = (0..self.parts.len()).filter(|part| self.wider(*part, sharing).is_some());
         let count = narrow.count() as u64;
         (count > self.settings.tolerance_replicas)
-            .then(|| format!("{count} partitions could lie in more racks"))
+            .then(|| format!("{count} partitions could span more racks"))
     }
 
     fn topic_beyond(&self, sharing: &[usize]) -> Option<String> {
@@ -54,7 +54,7 @@ impl Loads<'_> {
         let mut disks = self.disks(node).into_iter();
         let disk = disks.find(|it| (it.bytes - it.share).abs() > self.settings.slack_in_bytes(it.share))?;
         Some(format!(
-            "{} of broker {} holds {} where its share is {}",
+            "{} on broker {} holds {} (target {})",
             disk.dir.path,
             self.nodes[node].id,
             amount(disk.bytes),

@@ -19,8 +19,9 @@ const TRIAL: &str = "gracchus-import.trial";
 /// How often brokers are asked after the trial's rule is there: each learns of it in its own time.
 const TRIAL_LOOKS: usize = 10;
 const PAUSE: Duration = Duration::from_millis(50);
-const MIGHT_LOCK_OUT: &str = "the rules on the cluster might shut out whoever imports, so none is added: import as one of \
-    super.users, where the nodes have to be too";
+const MIGHT_LOCK_OUT: &str =
+    "ACLs on the cluster resource could lock out the importing user, so no ACL was added: import as a \
+     member of super.users, which must also list the nodes";
 
 /// How whoever imports stands to the rules that are to come.
 pub(crate) enum Standing {
@@ -53,7 +54,7 @@ impl Import<'_> {
     pub(crate) async fn make_users(&self) -> Result<Vec<Done>, ClientError> {
         let users = stream::iter(self.report.users.iter().filter(|it| it.verdict.taken));
         let made = users.map(|user| async move {
-            let name = format!("{} by {}", user.name, user.mechanism.name());
+            let name = format!("{} ({})", user.name, user.mechanism.name());
             Ok(Kind::User.done(name, self.make_user(user).await?))
         });
         made.buffer_unordered(AT_ONCE).try_collect().await
@@ -63,7 +64,7 @@ impl Import<'_> {
     async fn make_user(&self, user: &User) -> Result<Outcome, ClientError> {
         match self.credential_of(user).await? {
             Some(it) if u32::try_from(it.iterations) == Ok(user.iterations) => return Ok(Outcome::There),
-            Some(_) => return Ok(Outcome::Conflict("the target has another credential".to_owned())),
+            Some(_) => return Ok(Outcome::Conflict("the target has a different credential".to_owned())),
             None => {}
         }
         let imported = self
@@ -74,7 +75,7 @@ impl Import<'_> {
         while outcome == Outcome::Made && self.credential_of(user).await?.is_none() {
             if Instant::now() > deadline {
                 return Ok(Outcome::Refused(
-                    "the target said yes, and does not have it".to_owned(),
+                    "the target accepted the credential but does not list it".to_owned(),
                 ));
             }
             sleep(PAUSE).await;
@@ -193,7 +194,7 @@ impl Import<'_> {
             }
             if has_refusal && barred.is_none() {
                 barred = Some(Outcome::Refused(
-                    "a denial was refused, which might have narrowed this".to_owned(),
+                    "skipped because a Deny ACL that could restrict this one was rejected".to_owned(),
                 ));
             }
         }
@@ -204,7 +205,8 @@ impl Import<'_> {
 fn barred(error: ClientError) -> Result<Standing, ClientError> {
     match error.code() {
         Some(ErrorCode::SecurityDisabled) => Ok(Standing::Barred(
-            "the target enforces no rules: give its nodes authorizer.class.name, and import again".to_owned(),
+            "the target has no authorizer: set authorizer.class.name on its nodes and import again"
+                .to_owned(),
         )),
         Some(_) => Ok(Standing::Barred(error.to_string())),
         None => Err(error),

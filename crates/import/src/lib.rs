@@ -37,10 +37,10 @@ pub enum ImportError {
         why: String,
     },
     /// The old brokers cannot be asked.
-    #[error("at the old brokers")]
+    #[error("source cluster")]
     Source(#[source] ClientError),
     /// The target cannot be asked.
-    #[error("at the target")]
+    #[error("target cluster")]
     Target(#[from] ClientError),
     /// The copy cannot go on.
     #[error(transparent)]

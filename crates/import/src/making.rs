@@ -17,7 +17,7 @@ use crate::settings::Which;
 /// How many things are asked of the target at once.
 pub(crate) const AT_ONCE: usize = 16;
 /// Said of a topic that the mirror has left alone.
-pub(crate) const UNCOPIED: &str = "the target's topic of this name is no copy of the old one";
+pub(crate) const UNCOPIED: &str = "the target's topic of this name is not a mirror of the source topic";
 
 /// What kind of thing was to be made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -129,7 +129,8 @@ impl Import<'_> {
         let mut rules = self.rules().await?;
         if let Some(why) = rules.obstacle().filter(|_| self.source.is_some()) {
             return Err(ImportError::Refused(format!(
-                "nothing was made, for the records would be there without their ACLs: {why}; --no-acls imports without them"
+                "nothing was imported, because the records would not be protected by their ACLs: {why}; use \
+                 --no-acls to import without them"
             )));
         }
         let mut done = self.make_users().await?;
@@ -175,7 +176,8 @@ impl Import<'_> {
         let metadata = source.refresh_all().await.map_err(ImportError::Source)?;
         match &metadata.cluster_id {
             Some(id) if id != expected => Err(ImportError::Refused(format!(
-                "the old brokers are of cluster {id}, and ZooKeeper is of {expected}: name brokers of that one"
+                "the source brokers belong to cluster {id}, but ZooKeeper holds cluster {expected}: specify \
+                 brokers of that cluster"
             ))),
             _ => Ok(()),
         }

@@ -52,7 +52,7 @@ impl Import<'_> {
                 _ if uncopied.contains(it.topic.as_str()) => Outcome::Refused(UNCOPIED.to_owned()),
                 Some(had) if had.offset == it.offset || of_brokers.contains_key(&partition) => Outcome::There,
                 Some(had) if had.metadata != MARK => {
-                    Outcome::Conflict(format!("the target has {}, not {}", had.offset, it.offset))
+                    Outcome::Conflict(format!("the target has offset {}, not {}", had.offset, it.offset))
                 }
                 _ => {
                     let offset = CommittedOffset {

@@ -205,11 +205,11 @@ pub struct Quota {
 }
 
 impl Quota {
-    /// Whose it is, in words: `user alice, any client-id`.
+    /// Whose it is, in words: `user alice, default client-id`.
     pub fn whose(&self) -> String {
         let parts = self.entity.iter().rev().map(|(kind, name)| match name {
             Some(name) => format!("{kind} {name}"),
-            None => format!("any {kind}"),
+            None => format!("default {kind}"),
         });
         parts.collect::<Vec<_>>().join(", ")
     }

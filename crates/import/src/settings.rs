@@ -56,7 +56,8 @@ impl Import<'_> {
                     Outcome::Conflict(format!("the target has {had}, not {value}"))
                 }
                 Ok(_) if resident.is_some() && deletes_records(&name) => Outcome::Conflict(format!(
-                    "{value} could delete records of the topics that the target has already, such as {}: set it yourself",
+                    "{value} could delete records of existing topics on the target, such as {}: set it \
+                     manually",
                     resident.map_or("", |name| name)
                 )),
                 Ok(_) => {

@@ -47,7 +47,9 @@ impl Import<'_> {
                         None => Outcome::Made,
                     },
                     Some(Err(error)) => Outcome::Refused(error.to_string()),
-                    None => Outcome::Refused("the target does not tell its settings".to_owned()),
+                    None => {
+                        Outcome::Refused("the target did not return the topic's configuration".to_owned())
+                    }
                 };
                 done.push(Kind::Topic.done(&topic.name, outcome));
             }
@@ -57,7 +59,8 @@ impl Import<'_> {
 
     async fn create(&self, topics: &[&Topic], brokers: usize) -> Result<Vec<Done>, ClientError> {
         if self.source.is_some() || topics.is_empty() {
-            let why = "it was not copied: the old brokers do not show it to who asks, or the target did not take it";
+            let why =
+                "not mirrored: the source brokers do not list it for this user, or the target rejected it";
             let refused = |it: &&Topic| Kind::Topic.done(&it.name, Outcome::Refused(why.to_owned()));
             return Ok(topics.iter().map(refused).collect());
         }

@@ -40,33 +40,33 @@ impl Verdict {
 const REMOVED: [(&str, &str); 3] = [
     (
         "message.format.version",
-        "records are always written in the present format",
+        "records are always written in the current format",
     ),
     (
         "message.downconversion.enable",
-        "records are never converted for old clients",
+        "records are never down-converted for old clients",
     ),
     (
         "message.timestamp.difference.max.ms",
         "set message.timestamp.before.max.ms and message.timestamp.after.max.ms instead",
     ),
 ];
-const OF_A_MOVE: &str = "it throttles a move between the old brokers";
+const OF_A_MOVE: &str = "reassignment throttle for the source brokers";
 
 fn removed(name: &str) -> Option<Verdict> {
     let (_, instead) = REMOVED.iter().find(|(removed, _)| *removed == name)?;
-    Some(Verdict::left(format!("gone since Apache Kafka 4.0: {instead}")))
+    Some(Verdict::left(format!("removed in Apache Kafka 4.0: {instead}")))
 }
 
 fn of_key(key: &ConfigKey) -> Verdict {
     match key.effect() {
         Effect::NoSuchPart(why) => Verdict {
             taken: true,
-            reason: Some(format!("without effect: {why}")),
+            reason: Some(format!("no effect: {why}")),
         },
         Effect::NotServedYet(feature) => Verdict {
             taken: true,
-            reason: Some(format!("without effect: not served yet: {feature}")),
+            reason: Some(format!("no effect: not supported yet: {feature}")),
         },
         Effect::Honoured | Effect::Refused(_) => Verdict::TAKEN,
     }
@@ -74,7 +74,7 @@ fn of_key(key: &ConfigKey) -> Verdict {
 
 pub(crate) fn of_topic(name: &str) -> Verdict {
     if is_internal(name) || name == "__remote_log_metadata" {
-        return Verdict::left("the brokers' own; the offsets of groups are copied one by one");
+        return Verdict::left("internal topic; group offsets are copied separately");
     }
     validate_topic_name(name).map_or_else(|why| Verdict::left(why.to_string()), |()| Verdict::TAKEN)
 }
@@ -83,7 +83,7 @@ pub(crate) fn of_topic_setting(name: &str, value: &str) -> Setting {
     let (key, removed) = (topic_key(name), removed(name));
     let is_shown = key.is_some() || removed.is_some();
     let verdict = match (key, validate_topic_configs([(name, Some(value))])) {
-        (None, _) => removed.unwrap_or_else(|| Verdict::left("topics have no such setting here")),
+        (None, _) => removed.unwrap_or_else(|| Verdict::left("unknown topic configuration key")),
         _ if name.ends_with(".throttled.replicas") => Verdict::left(OF_A_MOVE),
         (_, Err(why)) => Verdict::left(why.to_string()),
         (Some(key), Ok(())) => of_key(key),
@@ -99,13 +99,15 @@ pub(crate) fn of_broker_setting(broker: Option<i32>, name: &str, value: &str) ->
     let removed = name.strip_prefix("log.").and_then(removed);
     let is_shown = removed.is_some() || !is_secret(name);
     let verdict = match named_broker_key(name) {
-        None => removed.unwrap_or_else(|| Verdict::left("brokers have no such setting here")),
+        None => removed.unwrap_or_else(|| Verdict::left("unknown broker configuration key")),
         Some(key) if key.is_sensitive() => {
-            Verdict::left("a secret, which only the old broker can decrypt: set it anew")
+            Verdict::left("secret that only the source broker can decrypt: set it again")
         }
         _ if name.contains(".throttled.") => Verdict::left(OF_A_MOVE),
-        _ if broker.is_some() => Verdict::left("of one old broker: set it for those new ones that need it"),
-        _ if name.starts_with("listener.name.") => Verdict::left("of a listener of the old brokers"),
+        _ if broker.is_some() => Verdict::left("per-broker override: set it on the new brokers that need it"),
+        _ if name.starts_with("listener.name.") => {
+            Verdict::left("specific to a listener of the source brokers")
+        }
         Some(key) => match check_running_broker(&[(name, value)], Reach::All) {
             Err(why) => Verdict::left(why.to_string()),
             // What tunes or loads a part of Java's would only stand in the way.
@@ -126,7 +128,7 @@ pub(crate) fn of_credential(iterations: u32) -> Verdict {
     match (ITERATIONS_MIN..=ITERATIONS_MAX).contains(&iterations) {
         true => Verdict::TAKEN,
         false => Verdict::left(format!(
-            "only {ITERATIONS_MIN} to {ITERATIONS_MAX} iterations are taken: set the password anew"
+            "iterations must be between {ITERATIONS_MIN} and {ITERATIONS_MAX}: set the password again"
         )),
     }
 }
@@ -147,11 +149,11 @@ pub(crate) fn of_quota(entity: &QuotaEntity, name: &str, value: &str) -> (Option
         .ok()
         .filter(|it| is_known && it.is_finite());
     let verdict = match (number, address) {
-        _ if !is_known => Verdict::left("there is no such quota"),
-        (None, _) => Verdict::left("its value is no number"),
-        (Some(..=0.0), _) => Verdict::left("a quota has to be greater than 0"),
+        _ if !is_known => Verdict::left("unknown quota"),
+        (None, _) => Verdict::left("the value is not a number"),
+        (Some(..=0.0), _) => Verdict::left("a quota must be greater than 0"),
         (_, Some(Some(host))) if host.parse::<IpAddr>().is_err() => {
-            Verdict::left("names of hosts are not looked up: set it for the address")
+            Verdict::left("host names are not resolved: set the quota for the IP address")
         }
         _ => Verdict::TAKEN,
     };

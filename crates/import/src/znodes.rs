@@ -89,7 +89,7 @@ impl Znodes {
             format!("{all} {}", path.escape_debug())
         });
         Err(failed(format!(
-            "there is no /brokers; name the chroot too, as zookeeper.connect of the old brokers does (found:{})",
+            "/brokers not found; include the chroot, as in the source brokers' zookeeper.connect (found:{})",
             if found.is_empty() { " nothing" } else { &found }
         )))
     }
@@ -98,11 +98,13 @@ impl Znodes {
 fn told(error: &Error) -> String {
     match error {
         Error::NoHosts | Error::Timeout => {
-            "no server answers; a port that wants TLS is not served".to_owned()
+            "no server responded; TLS ports are not supported".to_owned()
         }
-        Error::AuthFailed => "the login was refused; check the user and the password".to_owned(),
-        Error::NoAuth => "not allowed to read it; log in as the brokers do".to_owned(),
-        Error::ConnectionLoss | Error::SessionExpired => format!("{error}; try again"),
+        Error::AuthFailed => "authentication failed; check the user and password".to_owned(),
+        Error::NoAuth => {
+            "not authorized to read the znode; authenticate with the brokers' credentials".to_owned()
+        }
+        Error::ConnectionLoss | Error::SessionExpired => format!("{error}; retry"),
         _ => error.to_string(),
     }
 }
@@ -124,7 +126,7 @@ async fn walk(session: &Client) -> Result<Znodes, String> {
                 for child in children {
                     bytes += 2 * size_of::<String>() + parent.len() + child.len();
                     if bytes > BYTES_MAX {
-                        return Err("it holds more than 2 GiB, which no cluster of Kafka has".to_owned());
+                        return Err("over 2 GiB of znode data, too much for a Kafka cluster".to_owned());
                     }
                     waiting.push(format!("{parent}/{child}"));
                 }

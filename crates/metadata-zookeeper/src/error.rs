@@ -8,29 +8,32 @@ use zookeeper_client::{Error, MultiWriteError};
 pub enum EnsembleError {
     /// No session came about.
     #[error(
-        "ZooKeeper at {0} gives no session ({1}): check zookeeper.connect, and that a majority of its servers runs"
+        "cannot establish a ZooKeeper session with {0} ({1}): check zookeeper.connect, and that a majority \
+         of the servers is running"
     )]
     Unreachable(String, Error),
     /// The login, or the ACL of a znode.
     #[error(
-        "ZooKeeper refuses this node ({0}): check zookeeper.sasl.jaas.config, and the ACLs of the cluster's path"
+        "ZooKeeper denied access to this node ({0}): check zookeeper.sasl.jaas.config and the ACLs on the \
+         cluster's path"
     )]
     Refused(Error),
     /// A request failed, and may or may not have been carried out.
-    #[error("a request to ZooKeeper failed: {0}")]
+    #[error("ZooKeeper request failed: {0}")]
     Request(Error),
     /// The version of `/controller_epoch` is another by now.
     #[error("another controller was elected")]
     Deposed,
     /// Apache Kafka's znodes are there.
     #[error(
-        "the path in zookeeper.connect holds a cluster of Apache Kafka, which is left as it is: name another path, as in \
-         HOST:2181/gracchus, and bring the cluster over with `gracchus import zookeeper`"
+        "the path in zookeeper.connect holds an Apache Kafka cluster, which was not modified: use another \
+         path, such as HOST:2181/gracchus, and migrate with `gracchus import zookeeper`"
     )]
     Foreign,
     /// `/cluster/id` is not that of the directories.
     #[error(
-        "ZooKeeper holds cluster {there}, and this node's directories are of {here}: check zookeeper.connect and log.dirs"
+        "cluster id mismatch: ZooKeeper has {there}, this node's log directories have {here}; check \
+         zookeeper.connect and log.dirs"
     )]
     OtherCluster {
         /// In ZooKeeper.
@@ -40,8 +43,9 @@ pub enum EnsembleError {
     },
     /// The ensemble was emptied, or restored from an old copy, or is another one.
     #[error(
-        "ZooKeeper has lost the metadata of this cluster: it knows of controllers up to epoch {there}, this node up to \
-         {here}. Nothing was changed; check zookeeper.connect, or see docs/operations/zookeeper.md"
+        "ZooKeeper has lost this cluster's metadata: its controller epoch is {there}, but this node has \
+         seen epoch {here}; nothing was changed; check zookeeper.connect, or see \
+         docs/operations/zookeeper.md"
     )]
     Lost {
         /// `/controller_epoch`.
@@ -50,25 +54,25 @@ pub enum EnsembleError {
         here: LeaderEpoch,
     },
     /// A process with other directories has the id.
-    #[error("another broker is registered in ZooKeeper as {0}: give each node an id of its own")]
+    #[error("another broker is registered in ZooKeeper with id {0}: each node needs a unique id")]
     Taken(BrokerId),
     /// A znode is not what was written there.
     #[error(
-        "the znode {0} is missing, or is not what a node of this cluster writes: do not restore an old copy of ZooKeeper, \
+        "znode {0} is missing or was not written by this cluster: do not restore an old ZooKeeper backup; \
          see \"Leaving ZooKeeper\" in docs/operations/zookeeper.md"
     )]
     Damaged(String),
     /// The node was elected, and its log takes or gives nothing.
-    #[error("this node gives up being the controller, for its metadata log stands still: see to its disk")]
+    #[error("resigning as controller: the metadata log is stalled; check its disk")]
     Stalled,
     /// The node is the controller, and none of the brokers that have a session fetches from it.
     #[error(
-        "this node gives up being the controller, for no other node fetches from it: if they run, check that they reach \
-         its listener for controllers"
+        "resigning as controller: no other node is fetching from this one; if they are running, check that \
+         they can reach its controller listener"
     )]
     Unreached,
     /// The system gives no timer or the like.
-    #[error("the system does not give what a session with ZooKeeper needs: {0}")]
+    #[error("cannot allocate system resources for the ZooKeeper session: {0}")]
     System(std::io::Error),
 }
 

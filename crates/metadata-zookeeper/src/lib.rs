@@ -117,7 +117,7 @@ impl Ensemble {
             let mut member = Member::new(settings, identity, host, questions);
             let ran = std::panic::AssertUnwindSafe(|| runtime.block_on(member.run(stopped)));
             if std::panic::catch_unwind(ran).is_err() {
-                member.halt("the thread `zookeeper` has panicked; this is a bug, please report it");
+                member.halt("thread `zookeeper` panicked; this is a bug, please report it");
             }
             // A name that is being looked up does not hold up the end.
             runtime.shutdown_background();

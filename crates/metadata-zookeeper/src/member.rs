@@ -86,7 +86,7 @@ impl Member {
             let what = error.to_string();
             let is_told = |(told, at): &(String, Instant)| *told == what && at.elapsed() < TELL_EVERY;
             if !self.told.as_ref().is_some_and(is_told) {
-                tracing::warn!("{what}; tried again");
+                tracing::warn!("{what}; retrying");
                 self.told = Some((what, Instant::now()));
             }
             sleep(PAUSE).await;
@@ -152,14 +152,14 @@ impl Member {
 
     async fn session(&mut self) -> Result<Session, EnsembleError> {
         if self.session.take_if(|session| session.is_over()).is_some() {
-            tracing::warn!("the session with ZooKeeper has ended: another one is begun");
+            tracing::warn!("ZooKeeper session ended; establishing a new one");
         }
         if let Some(session) = &self.session {
             return Ok(session.clone());
         }
         let session = Session::open(&self.settings).await?;
         let (id, timeout) = (session.client.session_id(), session.client.session_timeout());
-        tracing::info!("session {id} with ZooKeeper, which lasts through {timeout:?} of silence");
+        tracing::info!("established ZooKeeper session {id}, session timeout {timeout:?}");
         Ok(self.session.insert(session).clone())
     }
 

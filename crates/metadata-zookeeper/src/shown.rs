@@ -42,7 +42,7 @@ pub(crate) async fn show(fence: &Fence, host: &dyn Host) -> Result<(), EnsembleE
             // A session that is in trouble ends the term elsewhere. What is only shown never does.
             Err(error) => {
                 tracing::warn!(
-                    "{TOPICS} is not brought up to date, which only those notice who read it: {error}"
+                    "cannot update {TOPICS}; only external tools that read it are affected: {error}"
                 );
                 tokio::time::sleep(RETRY_AFTER).await;
                 None

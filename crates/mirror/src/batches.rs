@@ -100,7 +100,7 @@ pub(crate) fn take(data: &PartitionData, from: i64) -> Result<Taken, String> {
     match taken.walk(data) {
         Ok(()) => Ok(taken),
         Err(fault) => Err(format!(
-            "the batch at offset {} cannot be read: {fault}",
+            "cannot read the batch at offset {}: {fault}",
             taken.next
         )),
     }

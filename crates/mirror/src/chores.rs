@@ -97,19 +97,19 @@ impl Mirror {
     pub(crate) async fn do_chores(&self, chores: Chores) -> Done {
         let mut done = Done::default();
         let groups = self.chosen_groups().await.unwrap_or_else(|error| {
-            done.failed("groups", "their offsets are not copied", &error);
+            done.failed("groups", "cannot mirror offsets", &error);
             Vec::new()
         });
         let named = self.selection.groups.named.iter();
         for name in named.filter(|name| !groups.iter().any(|group| group.id == **name)) {
-            let text = "the source does not list it".to_owned();
+            let text = "not found on the source".to_owned();
             done.notices
                 .push(Notice::new(NoticeKind::Remark, format!("group {name}"), text));
         }
         if self.selection.copies_acls {
             match self.copy_rules(&chores, &groups).await {
                 Ok(rules) => (done.acls, done.rules) = (rules.len(), Some(rules)),
-                Err(error) => done.failed("ACLs", "they are not copied", &error),
+                Err(error) => done.failed("ACLs", "not mirrored", &error),
             }
         }
         let mut copying = Vec::new();
@@ -123,12 +123,12 @@ impl Mirror {
                 Ok(Group::Elsewhere) => {}
                 Ok(Group::Copied) => done.groups += 1,
                 Ok(Group::Ahead) => {
-                    let text = "it is further at the target than at the source, and is not moved back";
+                    let text = "committed offsets are ahead on the target and were not rewound";
                     done.notices
                         .push(Notice::new(NoticeKind::Remark, about, text.to_owned()));
                     done.groups += 1;
                 }
-                Err(error) => done.failed(&about, "its offsets are not copied", &error),
+                Err(error) => done.failed(&about, "cannot mirror offsets", &error),
             }
         }
         if !chores.starts.is_empty() {
@@ -138,7 +138,7 @@ impl Mirror {
     }
 
     async fn move_starts(&self, starts: &BTreeMap<TopicPartition, RecordsToDelete>, done: &mut Done) {
-        const WHAT: &str = "what the source has deleted stays";
+        const WHAT: &str = "cannot delete records that the source has deleted";
         let outcomes = match self.target.delete_records(starts).await {
             Ok(outcomes) => outcomes,
             Err(error) => return done.failed("topics", WHAT, &MirrorError::Target(error)),
@@ -216,7 +216,7 @@ impl Mirror {
         };
         let outcomes = outcomes.map_err(|error| match error.code() {
             Some(ErrorCode::UnknownMemberId | ErrorCode::NonEmptyGroup | ErrorCode::RebalanceInProgress) => {
-                MirrorError::Refused("it has members at the target".to_owned())
+                MirrorError::Refused("the group has active members on the target".to_owned())
             }
             _ => MirrorError::Target(error),
         })?;

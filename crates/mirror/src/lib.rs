@@ -30,10 +30,10 @@ use topics::Purpose;
 #[derive(Clone, Debug, thiserror::Error)]
 pub enum MirrorError {
     /// The source cannot be asked.
-    #[error("at the source: {0}")]
+    #[error("source cluster: {0}")]
     Source(ClientError),
     /// The target cannot be asked.
-    #[error("at the target: {0}")]
+    #[error("target cluster: {0}")]
     Target(ClientError),
     /// It cannot succeed as things are: the text says what would be right.
     #[error("{0}")]

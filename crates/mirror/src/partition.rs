@@ -31,8 +31,9 @@ const EMPTY_FETCHES: u8 = 30;
 /// The offsets of one append lie no further apart: a segment has to hold them.
 const SPAN_MAX: i64 = i32::MAX as i64;
 
-const REPLACED: &str = "the source was truncated, or its topic made again; promote the copy as it is \
-                        (--source-lost), or delete it to copy anew";
+const REPLACED: &str =
+    "the source was truncated or its topic was recreated; promote the mirror topic as it is \
+     (--source-lost), or delete it to mirror from the start";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Stage {
@@ -291,7 +292,7 @@ impl PartitionCopy {
             let since = self.refusal.get_or_insert((asked, now)).1;
             self.refusal = Some((asked, since));
             if now - since >= REFUSED_MAX {
-                self.bar(format!("the {} refuses offset {offset}: {error}", job.side()));
+                self.bar(format!("the {} rejected offset {offset}: {error}", job.side()));
             }
         }
     }
@@ -300,7 +301,7 @@ impl PartitionCopy {
     pub(crate) fn failed(&mut self, job: Job, why: &str, now: Instant) {
         let trouble = &mut self.troubles[usize::from(job.is_at_target())];
         let since = trouble.take().map_or(now, |(_, since)| since);
-        *trouble = Some((format!("it waits for the {}: {why}", job.side()), since));
+        *trouble = Some((format!("waiting for the {}: {why}", job.side()), since));
         self.not_before = now + ((now - since) / 4).clamp(PAUSE, 10 * PAUSE);
         match job.is_at_target() {
             // What waits is let go: else a dead broker would take the room of all others.
@@ -314,14 +315,15 @@ impl PartitionCopy {
         if let Some((first, count)) = self.missed {
             let last = self.accounted - 1;
             let text = format!(
-                "the source deleted {count} offsets from {first} to {last} before they were copied; \
-                 give it a longer retention"
+                "the source deleted {count} offsets between {first} and {last} before they were mirrored; \
+                 increase its retention"
             );
             notices.push((NoticeKind::Missed, text));
         }
         if let Some((first, last)) = self.passed_over {
             let text =
-                format!("the source serves nothing from offset {first} to {last}, as after compaction");
+                format!("the source returned no records for offsets {first} to {last}, possibly due to \
+                     compaction");
             notices.push((NoticeKind::Missed, text));
         }
         if let Stage::Stopped(why) | Stage::Barred(why) = &self.stage {
@@ -377,7 +379,7 @@ impl PartitionCopy {
         if was_beyond && stable_end < self.position {
             let position = self.position;
             return self.stop(format!(
-                "the copy ends at offset {position}, the source at {stable_end}: {REPLACED}"
+                "the target ends at offset {position}, the source at {stable_end}: {REPLACED}"
             ));
         }
         if self.goal.is_none() && self.position == 0 {
@@ -410,7 +412,7 @@ impl PartitionCopy {
                 {
                     let last = self.position - 1;
                     return self.stop(format!(
-                        "the source has another record at offset {last} than the copy: {REPLACED}"
+                        "source and target have different records at offset {last}: {REPLACED}"
                     ));
                 }
                 Err(BatchError::Truncated { .. }) => return,
@@ -429,7 +431,7 @@ impl PartitionCopy {
                 self.seam = taken.seam;
             }
             Ok(_) => {}
-            Err(why) => self.bar(format!("at the source, {why}; have another replica lead it")),
+            Err(why) => self.bar(format!("source cluster: {why}; elect another replica as leader")),
         }
     }
 

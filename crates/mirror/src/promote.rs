@@ -25,7 +25,8 @@ const SPREADING: Duration = Duration::from_secs(10);
 /// The kind of resource that a topic is.
 const TOPIC: i8 = 2;
 const ORPHAN: &str =
-    "it stays a copy, for the source has no such topic: delete it, or promote it with --source-lost";
+    "not promoted, because the topic does not exist on the source: delete it, or promote it with \
+     --source-lost";
 
 impl Mirror {
     pub(crate) async fn catch_up_and_open(
@@ -54,8 +55,8 @@ impl Mirror {
             let behind = all.iter().find(|it| ends.get(*it).copied() != end_before(it));
             if let Some(partition) = behind {
                 obstacle = format!(
-                    "the source of {partition} is still written to, has an open transaction or has no leader; \
-                     stop its producers first"
+                    "source partition {partition} is still being written to, has an open transaction or has \
+                     no leader; stop its producers first"
                 );
                 continue;
             }
@@ -83,8 +84,8 @@ impl Mirror {
             .flat_map(|it| &it.partitions);
         match partitions.find(|it| it.leader.is_none()) {
             Some(partition) => Err(MirrorError::Refused(format!(
-                "nothing was promoted: {CONSUMER_OFFSETS}-{} has no leader at the source, so its groups cannot be \
-                 copied; start its brokers",
+                "nothing was promoted: {CONSUMER_OFFSETS}-{} has no leader on the source, so its groups \
+                 cannot be mirrored; start its brokers",
                 partition.index
             ))),
             None => Ok(()),
@@ -160,7 +161,7 @@ async fn open(target: &Client, topics: &[Arc<str>]) -> Result<(), MirrorError> {
         let change = [(MIRROR_SOURCE.to_owned(), change)];
         alter(target, topic, &change).await?.map_err(|error| {
             MirrorError::Refused(format!(
-                "{topic} and the topics after it are still copies: {error}; promote them again"
+                "{topic} and the topics after it were not promoted: {error}; run the promotion again"
             ))
         })?;
     }

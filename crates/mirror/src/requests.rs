@@ -149,7 +149,7 @@ async fn append(client: &Client, broker: i32, asked: &[Asked]) -> Result<Answers
                 None => Err(BrokerError {
                     code: ErrorCode::InvalidRecord,
                     message: Some(format!(
-                        "broker {broker} does not keep offsets; it has to be Gracchus"
+                        "broker {broker} does not preserve offsets; the target must run Gracchus"
                     )),
                 }),
                 Some(error) if error.code == ErrorCode::OutOfOrderSequenceNumber && it.base_offset >= 0 => {

@@ -147,17 +147,17 @@ impl<'a> Run<'a> {
             let last = copy.notices(Instant::now()).pop();
             format!(
                 "{partition}: {}",
-                last.map_or("it is behind".to_owned(), |it| it.1)
+                last.map_or("still lagging".to_owned(), |it| it.1)
             )
         });
         let of_others = || {
             let last = self.survey.waits_for.as_ref().or(self.chores.waits_for.as_ref());
             last.cloned()
-                .unwrap_or_else(|| "a cluster does not answer".to_owned())
+                .unwrap_or_else(|| "a cluster is not responding".to_owned())
         };
         let why = self.trouble.as_ref().map(ToString::to_string).or(of_partition);
         MirrorError::Refused(format!(
-            "nothing was copied for {} minutes: {}; start again when that is mended",
+            "no progress for {} minutes: {}; fix the cause and run the command again",
             PATIENCE.as_secs() / 60,
             why.unwrap_or_else(of_others)
         ))
@@ -253,7 +253,7 @@ impl<'a> Run<'a> {
                     copy.source_leader
                 };
                 let Some((broker, _)) = leader else {
-                    copy.failed(job, "no broker leads it at present", now);
+                    copy.failed(job, "the partition has no leader", now);
                     self.doubted[usize::from(job.is_at_target())]
                         .0
                         .insert(partition.topic.clone());
@@ -387,8 +387,8 @@ impl<'a> Run<'a> {
             Event::Raised(topic, size, outcome) => {
                 self.raising.remove(&topic);
                 let text = match outcome {
-                    Ok(()) => format!("{MESSAGE_BYTES} is raised to {size}, for the source has such a batch"),
-                    Err(error) => format!("{MESSAGE_BYTES} has to be {size} at the target: {error}"),
+                    Ok(()) => format!("raised {MESSAGE_BYTES} to {size} to fit a batch from the source"),
+                    Err(error) => format!("cannot raise {MESSAGE_BYTES} to {size} on the target: {error}"),
                 };
                 self.raised.insert(topic, text);
             }
@@ -427,7 +427,7 @@ impl<'a> Run<'a> {
                     copy.not_before = now + PAUSE;
                     continue;
                 }
-                Ok(None) => copy.failed(job, "its answer leaves the partition out", now),
+                Ok(None) => copy.failed(job, "the response omits the partition", now),
                 Ok(Some(Err(error))) => copy.refused(job, *offset, &error, now),
                 Err(error) => copy.failed(job, &error.to_string(), now),
             }

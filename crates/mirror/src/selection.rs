@@ -107,7 +107,7 @@ fn whole(pattern: &str) -> Result<Regex, MirrorError> {
     // By itself first: `a)(b` is none, though it would be one in brackets.
     Regex::new(pattern)
         .and_then(|_| Regex::new(&format!("^(?:{pattern})$")))
-        .map_err(|error| MirrorError::Refused(format!("`{pattern}` is no regular expression: {error}")))
+        .map_err(|error| MirrorError::Refused(format!("invalid regular expression `{pattern}`: {error}")))
 }
 
 #[cfg(test)]

@@ -54,13 +54,13 @@ pub(crate) fn own(source: &[ConfigEntry], replicas: usize) -> (BTreeMap<String, 
         let mut text = match validate_topic_configs([(name, text)]) {
             Ok(()) => text.unwrap_or_default().to_owned(),
             Err(error) => {
-                remarks.push(format!("{name} is not copied: {error}"));
+                remarks.push(format!("{name} is not mirrored: {error}"));
                 continue;
             }
         };
         if name == IN_SYNC && text.trim().parse().is_ok_and(|wanted: usize| wanted > replicas) {
             remarks.push(format!(
-                "{IN_SYNC} is {replicas}, not {text}: the copy has no more replicas"
+                "{IN_SYNC} lowered from {text} to {replicas}, the mirror topic's replication factor"
             ));
             text = replicas.to_string();
         }
@@ -128,7 +128,7 @@ mod tests {
         ]);
         let (own, remarks) = own(&source, 1);
         assert_eq!(own, BTreeMap::from([(IN_SYNC.to_owned(), "1".to_owned())]));
-        assert!(remarks[0].starts_with("message.format.version is not copied"));
+        assert!(remarks[0].starts_with("message.format.version is not mirrored"));
         assert_eq!(remarks.len(), 2);
         let target = entries(&[
             (IN_SYNC, "1", Topic),

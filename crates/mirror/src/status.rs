@@ -49,7 +49,8 @@ impl Mirror {
             ..Progress::default()
         };
         for topic in &survey.undecided {
-            let text = "a cluster does not tell its settings at present".to_owned();
+            let text =
+                "the topic's configuration is currently unavailable on the source or target".to_owned();
             progress
                 .notices
                 .push(Notice::new(NoticeKind::Missed, topic, text));
@@ -59,11 +60,12 @@ impl Mirror {
             let notice = match source.zip(target) {
                 None => Some((
                     NoticeKind::Missed,
-                    "a leader does not say where it ends".to_owned(),
+                    "a leader did not return the log end offset".to_owned(),
                 )),
                 Some((source, target)) if source < target => Some((
                     NoticeKind::Stopped,
-                    format!("the copy ends at offset {target}, the source at {source}: it was truncated"),
+                    format!("the target ends at offset {target}, the source at {source}: the source was \
+                         truncated"),
                 )),
                 Some(_) => None,
             };

@@ -134,8 +134,8 @@ pub(crate) async fn settings_of(client: &Client, topics: &[Arc<Topic>]) -> Resul
 
 fn not_gracchus() -> MirrorError {
     MirrorError::Refused(format!(
-        "the target does not know the setting {MIRROR_SOURCE}, so it cannot keep offsets; all its nodes have to be \
-         Gracchus, of a version that has `gracchus mirror`"
+        "the target does not support {MIRROR_SOURCE}, so it cannot preserve offsets; all its nodes must run \
+         a version of Gracchus that has `gracchus mirror`"
     ))
 }
 
@@ -169,7 +169,8 @@ impl Mirror {
         self.note_absent(&source, known, &mut survey);
         if chosen.is_empty() && survey.notices.is_empty() {
             let text =
-                "none of the source's is chosen; an expression has to match a whole name, as `order.*` does";
+                "no source topic is selected; a regular expression must match the full name, such as \
+                 `order.*`";
             survey.note(NoticeKind::Missed, "topics", text);
         }
         let mut missing = Vec::new();
@@ -200,7 +201,7 @@ impl Mirror {
             survey.note(
                 NoticeKind::Missed,
                 &original.topic.name,
-                "the target has no copy of it yet",
+                "not mirrored to the target yet",
             );
         }
         Ok(survey)
@@ -215,7 +216,8 @@ impl Mirror {
         {
             if self.selection.has_topic(name) && source.topic(name).is_none_or(|it| it.is_internal) {
                 let text =
-                    "the source has no such topic, keeps it for itself, or does not let this user see it";
+                    "the topic does not exist on the source, is internal, or this user is not authorized to \
+                     describe it";
                 survey.note(NoticeKind::Stopped, name, text);
             }
         }
@@ -232,10 +234,10 @@ impl Mirror {
     ) -> Result<(), MirrorError> {
         let has = settings::value(copy.entries, MIRROR_SOURCE).ok_or_else(not_gracchus)?;
         if copy.topic.id == original.topic.id {
-            let text = "source and target are the same cluster; name another one";
+            let text = "source and target are the same cluster";
             return Err(MirrorError::Refused(text.to_owned()));
         }
-        let no_copy = || "the target's topic is no copy, or was promoted; it is left as it is".to_owned();
+        let no_copy = || "skipped: the target topic is not a mirror topic, or was promoted".to_owned();
         let (kind, why) = match (has, purpose) {
             ("", Purpose::Copy) if !copy.was_promoted() => {
                 return self.take_over(original, copy, origin, survey).await;
@@ -290,7 +292,7 @@ impl Mirror {
                 match outcome {
                     Ok(_) => survey.wait(&name, "the target does not list it yet"),
                     Err(error) if error.to_string().contains(MIRROR_SOURCE) => return Err(not_gracchus()),
-                    Err(error) => survey.refused(&name, "the target does not make it", &error),
+                    Err(error) => survey.refused(&name, "cannot create the topic on the target", &error),
                 }
             }
         }
@@ -315,22 +317,25 @@ impl Mirror {
         let ends: Result<Vec<_>, _> = ends.map_err(MirrorError::Target)?.into_values().collect();
         let obstacle = match ends {
             Err(error) => {
-                survey.refused(name, "the target does not say where it ends", &error);
+                survey.refused(name, "cannot list the target's log end offsets", &error);
                 return Ok(());
             }
-            Ok(ends) if ends.iter().any(|end| end.offset != Some(0)) => "records of its own",
-            Ok(_) if copy.partitions() > original.partitions() => "more partitions than the source's",
+            Ok(ends) if ends.iter().any(|end| end.offset != Some(0)) => "its own records",
+            Ok(_) if copy.partitions() > original.partitions() => "more partitions than the source",
             Ok(_) => {
                 let change = [(MIRROR_SOURCE.to_owned(), ConfigChange::Set(origin))];
                 match alter(&self.target, name, &change).await? {
-                    Ok(()) => survey.wait(name, "the target does not list it as a copy yet"),
-                    Err(error) => survey.refused(name, "the target does not make a copy of it", &error),
+                    Ok(()) => survey.wait(name, "the target does not list it as a mirror topic yet"),
+                    Err(error) => {
+                        survey.refused(name, "cannot convert the target topic to a mirror topic", &error)
+                    }
                 }
                 return Ok(());
             }
         };
         let text =
-            format!("the target's topic is no copy, and has {obstacle}; delete it there, or exclude it");
+            format!("the target topic is not a mirror topic and has {obstacle}; delete it on the target, or \
+                 exclude it");
         survey.note(NoticeKind::Stopped, name, text);
         Ok(())
     }
@@ -348,10 +353,10 @@ impl Mirror {
         let (own, mut remarks) = settings::own(original.entries, copy.replicas());
         if copy.replicas() < original.replicas() && self.selection.replication_factor.is_none() {
             let (fewer, more) = (copy.replicas(), original.replicas());
-            remarks.push(format!("its replication factor is {fewer}, the source's {more}"));
+            remarks.push(format!("replication factor is {fewer} on the target, {more} on the source"));
         }
         if has > wanted {
-            remarks.push(format!("it has {has} partitions, the source {wanted}"));
+            remarks.push(format!("the target has {has} partitions, the source {wanted}"));
         }
         for remark in remarks {
             survey.note(NoticeKind::Remark, name, remark);
@@ -364,17 +369,17 @@ impl Mirror {
             && !changes.is_empty()
             && let Err(error) = alter(&self.target, name, &changes).await?
         {
-            survey.refused(name, "the target does not take its settings", &error);
+            survey.refused(name, "cannot update the configuration on the target", &error);
             return Ok(());
         }
         if has < wanted && purpose == Purpose::Look {
-            let text = format!("the copy has only {has} of {wanted} partitions yet");
+            let text = format!("the target has only {has} of {wanted} partitions so far");
             survey.note(NoticeKind::Missed, name, text);
         } else if has < wanted {
             let outcomes = self.target.create_partitions(name, wanted, &[]).await;
             match outcomes.map_err(MirrorError::Target)?.pop() {
-                Some((_, Err(error))) => survey.refused(name, "the target adds no partitions", &error),
-                _ => survey.wait(name, "the target does not list its new partitions yet"),
+                Some((_, Err(error))) => survey.refused(name, "cannot add partitions on the target", &error),
+                _ => survey.wait(name, "the target does not list the new partitions yet"),
             }
         }
         let segment_bytes =
@@ -412,7 +417,7 @@ fn described<'a>(
     side: &str,
     survey: &mut Survey,
 ) -> Option<Described<'a>> {
-    let what = format!("the {side} does not tell its settings");
+    let what = format!("cannot describe the configuration on the {side}");
     match settings.get(&*topic.name) {
         Some(Ok(entries)) if !topic.partitions.is_empty() => return Some(Described { topic, entries }),
         Some(Err(error)) => survey.refused(&topic.name, &what, error),
@@ -427,13 +432,14 @@ fn why_foreign(has: &str, origin: &str) -> Option<String> {
     let (source_cluster, source_id) = origin.rsplit_once('/')?;
     if cluster != source_cluster {
         return Some(format!(
-            "the target's topic is a copy from cluster {cluster}, not from {source_cluster}; delete it there, or exclude it"
+            "the target topic mirrors cluster {cluster}, not {source_cluster}; delete it on the target, or \
+             exclude it"
         ));
     }
     (id != source_id && !id.is_empty() && !source_id.is_empty()).then(|| {
         format!(
-            "the source's topic was deleted and made again (id {source_id}, was {id}); promote the copy as it is \
-             (--source-lost), or delete it to copy anew"
+            "the source topic was deleted and recreated (id {source_id}, was {id}); promote the mirror \
+             topic as it is (--source-lost), or delete it to mirror from the start"
         )
     })
 }
@@ -446,7 +452,7 @@ mod tests {
     fn a_source_that_gets_topic_ids_stays_the_same() {
         assert_eq!(why_foreign("c/", "c/id"), None);
         assert_eq!(why_foreign("c/id", "c/id"), None);
-        assert!(why_foreign("c/old", "c/id").unwrap().contains("made again"));
+        assert!(why_foreign("c/old", "c/id").unwrap().contains("recreated"));
         assert!(why_foreign("d/id", "c/id").unwrap().contains("cluster d"));
     }
 }

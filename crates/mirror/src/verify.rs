@@ -93,8 +93,8 @@ impl Mirror {
             verified.records += tally.same;
             if tally.undecided > 0 {
                 let text = format!(
-                    "{} keys are at the target alone: their tombstones were missed, or their later records are not copied \
-                     yet; verify again without lag",
+                    "{} keys exist only on the target: their tombstones were missed, or their later records \
+                     are not mirrored yet; verify again when the lag is 0",
                     tally.undecided
                 );
                 verified
@@ -223,7 +223,7 @@ impl<'a> Reader<'a> {
     }
 
     async fn next(&mut self, side: &str) -> Result<Option<Record>, String> {
-        let unreadable = |why: &dyn ToString| format!("the {side} cannot be read: {}", why.to_string());
+        let unreadable = |why: &dyn ToString| format!("cannot read the {side}: {}", why.to_string());
         loop {
             if let Some(record) = self.records.as_mut().and_then(Iterator::next) {
                 let record = record.map_err(|error| unreadable(&error))?;
@@ -254,7 +254,7 @@ impl<'a> Reader<'a> {
                         // Compaction has left nothing. If that is wrong, the other side has records that this one lacks.
                         self.asked.offset = self.end;
                     }
-                    format!("nothing comes from offset {from} on")
+                    format!("no records returned from offset {from}")
                 }
                 Err((Some(ErrorCode::OffsetOutOfRange), why)) => {
                     if let Ok(Answer::Bounds { start, .. }) = self.ask(Job::Bounds).await {
@@ -286,7 +286,7 @@ impl<'a> Reader<'a> {
             &self.asked.partition,
             self.asked.topic_id,
         );
-        let (broker, epoch) = leader.ok_or((None, "no broker leads it".to_owned()))?;
+        let (broker, epoch) = leader.ok_or((None, "the partition has no leader".to_owned()))?;
         self.asked.leader_epoch = epoch;
         let answers = ask(self.client, broker, job, std::slice::from_ref(&self.asked)).await;
         match answers
@@ -294,7 +294,7 @@ impl<'a> Reader<'a> {
             .remove(&self.asked.partition)
         {
             Some(answer) => answer.map_err(|error| (Some(error.code), error.to_string())),
-            None => Err((None, "its leader leaves it out".to_owned())),
+            None => Err((None, "the leader's response omits the partition".to_owned())),
         }
     }
 }

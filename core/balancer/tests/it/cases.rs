@@ -25,7 +25,7 @@ fn a_new_broker_gets_its_share_of_everything_and_little_more_is_copied() {
     let mut random = Random(1);
     let mut facts = on_three("aaaa", 400, || (random.below(2000) as u64) << 20);
     let told = unevenness(&facts, &Settings::default()).unwrap();
-    assert_eq!(told, "broker 3 has 0 replicas where its share is 300");
+    assert_eq!(told, "broker 3 has 0 replicas (target 300)");
     let steps = settle(&mut facts, Aim::Evenness);
     assert!(
         steps[0].reason.ends_with("has 400 replicas, broker 3 has 0"),
@@ -152,13 +152,13 @@ fn each_replica_that_cannot_leave_says_why() {
     assert!(
         too_few
             .to_string()
-            .starts_with("its replication factor is 3, and the brokers that stay are 2")
+            .starts_with("replication factor 3 exceeds the number of remaining brokers (2)")
     );
     assert_eq!(after(&|it| it.partitions[0].leader = None), Obstacle::Offline);
-    assert_eq!(after(&|it| it.brokers[3].is_up = false), no_taker("is down"));
+    assert_eq!(after(&|it| it.brokers[3].is_up = false), no_taker("is offline"));
     assert_eq!(
         after(&|it| dirs(it, 3)[0] = dir("/a", GIB)),
-        no_taker("has no room for it")
+        no_taker("has too little disk space")
     );
     assert_eq!(
         after(&|it| dirs(it, 3)[0].is_open = false),
@@ -172,7 +172,7 @@ fn each_replica_that_cannot_leave_says_why() {
         it.brokers[3].is_up = false;
         it.brokers.push(cluster("aaaaa").brokers.remove(4));
     });
-    assert_eq!(racks, Obstacle::Racks(vec![(BrokerId(3), "is down")]));
+    assert_eq!(racks, Obstacle::Racks(vec![(BrokerId(3), "is offline")]));
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn a_dead_broker_an_unregistered_one_and_the_last_of_a_rack_are_drained() {
         }
         let steps = settle(&mut facts, Aim::Drain);
         assert_eq!(steps.len(), 30);
-        assert!(steps[0].reason.contains("fewer racks stay"), "{}", steps[0]);
+        assert!(steps[0].reason.contains("span fewer racks"), "{}", steps[0]);
         assert!(replicas(&facts).ends_with(&[15, 15]));
     }
 }
@@ -214,7 +214,7 @@ fn only_its_own_moves_and_those_that_hold_up_a_drain_are_taken_back() {
     assert_eq!(cancelled(own, Aim::Upkeep, |_| ()), None);
     assert_eq!(
         cancelled(own, Aim::Upkeep, dies).unwrap(),
-        "its target, broker 1, is down"
+        "target broker 1 is offline"
     );
     assert_eq!(
         cancelled(own, Aim::Drain, |_| ()).unwrap(),
@@ -239,7 +239,7 @@ fn a_move_that_waits_for_a_dead_replica_says_so_and_makes_way_for_its_drain() {
     let cancel = next(&facts, Aim::Drain).steps;
     assert_eq!(cancel[0].action, Action::Cancel);
     facts.apply(&cancel);
-    assert_eq!(settle(&mut facts, Aim::Drain)[0].reason, "broker 1 is drained");
+    assert_eq!(settle(&mut facts, Aim::Drain)[0].reason, "broker 1 is draining");
     assert_eq!(replicas(&facts), [0, 0, 1, 1]);
 }
 
@@ -269,7 +269,7 @@ fn directories_fill_by_their_size_and_cordoned_ones_get_nothing() {
     dirs(&mut facts, 0)[2].is_open = false;
     (0..40).for_each(|at| add(&mut facts, "t", at, &[0], GIB));
     let told = unevenness(&facts, &Settings::default()).unwrap();
-    assert_eq!(told, "/a of broker 0 holds 40.0 GiB where its share is 10.0 GiB");
+    assert_eq!(told, "/a on broker 0 holds 40.0 GiB (target 10.0 GiB)");
     assert_eq!(settle(&mut facts, Aim::Evenness).len(), 30);
     let held: Vec<_> = facts.brokers[0]
         .dirs

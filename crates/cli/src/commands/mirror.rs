@@ -20,23 +20,23 @@ const TELL_EVERY: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MirrorCommand {
-    /// Copy, and go on copying what is new; it continues where the copies end
+    /// Mirror topics continuously, resuming from the target's log end offsets
     Run {
         #[command(flatten)]
         args: MirrorArgs,
-        /// End when all is copied that the source had at the start
+        /// Exit once everything that the source had at startup is mirrored
         #[arg(long)]
         until_caught_up: bool,
     },
-    /// Show how far each copy is behind its source
+    /// Show the lag of each mirrored partition
     Status(MirrorArgs),
-    /// Read both sides, and compare their records offset by offset
+    /// Compare the records of source and target, offset by offset
     Verify(MirrorArgs),
-    /// Copy the last records and group offsets, then open the copies to producers
+    /// Mirror the last records and group offsets, then make the mirror topics writable
     Promote {
         #[command(flatten)]
         args: MirrorArgs,
-        /// Open the copies as they are, without asking the source
+        /// Promote the mirror topics as they are, without contacting the source
         #[arg(long)]
         source_lost: bool,
     },
@@ -44,43 +44,44 @@ pub(crate) enum MirrorCommand {
 
 #[derive(Debug, Args)]
 pub(crate) struct MirrorArgs {
-    /// Brokers of the source, as host:port, separated by commas; -b names those of the target
+    /// Source brokers, as comma-separated host:port; -b sets the target brokers
     #[arg(long, value_name = "SERVERS")]
     from: Option<String>,
-    /// As --command-config, for the source
+    /// Client configuration file for the source, like --command-config
     #[arg(long, value_name = "FILE")]
     from_config: Option<PathBuf>,
-    /// As -X, for the source
+    /// Client configuration property for the source, like -X
     #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
     from_setting: Vec<(String, String)>,
-    /// A topic to copy; may be given several times [default: all whose names do not begin with __]
+    /// Topic to mirror; repeatable [default: all that do not start with __]
     #[arg(long, value_name = "NAME")]
     topic: Vec<String>,
-    /// Copy the topics whose whole names match; may be given several times
+    /// Mirror topics whose full name matches; repeatable
     #[arg(long, value_name = "REGEX")]
     include: Vec<String>,
-    /// Leave out the topics whose whole names match; may be given several times
+    /// Exclude topics whose full name matches; repeatable
     #[arg(long, value_name = "REGEX")]
     exclude: Vec<String>,
-    /// A group whose offsets are copied; may be given several times [default: all]
+    /// Group whose offsets are mirrored; repeatable [default: all]
     #[arg(long, value_name = "NAME")]
     group: Vec<String>,
-    /// As --include, for groups
+    /// Mirror the offsets of groups whose full name matches; repeatable
     #[arg(long, value_name = "REGEX")]
     include_groups: Vec<String>,
-    /// As --exclude, for groups
+    /// Exclude groups whose full name matches; repeatable
     #[arg(long, value_name = "REGEX")]
     exclude_groups: Vec<String>,
-    /// Copy no group offsets
+    /// Do not mirror group offsets
     #[arg(long, conflicts_with_all = ["group", "include_groups", "exclude_groups"])]
     no_groups: bool,
-    /// Copy no ACLs
+    /// Do not mirror ACLs
     #[arg(long)]
     no_acls: bool,
-    /// The replicas of each new topic [default: as at the source, and no more than the target has brokers]
+    /// Replication factor of new topics [default: the source's, capped at the target's broker count]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
-    /// How often to look for new topics, settings, group offsets and ACLs; and how long the source has to stand still for `promote`
+    /// Refresh interval for topics, configuration, group offsets and ACLs; also how long the source must be
+    /// idle for `promote`
     #[arg(long, value_name = "MS", default_value_t = 5000, value_parser = clap::value_parser!(u32).range(1..))]
     interval_ms: u32,
     #[command(flatten)]
@@ -103,7 +104,7 @@ impl MirrorArgs {
     async fn mirror(&self) -> anyhow::Result<Mirror> {
         let selection = self.selection()?;
         let Some(from) = &self.from else {
-            return Err(Usage("name the source's brokers with --from".to_owned()).into());
+            return Err(Usage("--from is required: specify the source brokers".to_owned()).into());
         };
         let source = Connect {
             bootstrap_server: Some(from.clone()),
@@ -115,10 +116,10 @@ impl MirrorArgs {
             .client()
             .await
             .map_err(|error| match exit::code_of(&error) {
-                exit::USAGE => error.context("the source"),
-                _ => anyhow::anyhow!("the source (--from, --from-config): {error:#}"),
+                exit::USAGE => error.context("source cluster"),
+                _ => anyhow::anyhow!("source cluster (--from, --from-config): {error:#}"),
             })?;
-        let target = self.cluster.connect.client().await.context("the target")?;
+        let target = self.cluster.connect.client().await.context("target cluster")?;
         Ok(Mirror::new(source, target, selection))
     }
 }
@@ -140,7 +141,7 @@ pub(crate) async fn run(command: MirrorCommand) -> anyhow::Result<()> {
         } => {
             let (mirror, mut teller) = (args.mirror().await?, Teller::new(args.cluster.output));
             let copying = async { Ok(mirror.run(Until::CaughtUp, |it| teller.tell(it)).await?) };
-            let progress = until_signal(copying, "stopped; the same command goes on from here").await?;
+            let progress = until_signal(copying, "interrupted; run the same command to resume").await?;
             teller.finish("Caught up", &progress)
         }
         MirrorCommand::Run { args, .. } => {
@@ -161,8 +162,8 @@ pub(crate) async fn run(command: MirrorCommand) -> anyhow::Result<()> {
             let target = args.cluster.connect.client().await?;
             let topics = mirror::promote_without_source(&target, &selection).await?;
             let topics: Vec<&str> = topics.iter().map(|name| &**name).collect();
-            anyhow::ensure!(!topics.is_empty(), "the target has no copy among these topics");
-            let sentence = format!("Promoted as they are: {}.", topics.join(", "));
+            anyhow::ensure!(!topics.is_empty(), "no selected topic is a mirror topic on the target");
+            let sentence = format!("Promoted without contacting the source: {}.", topics.join(", "));
             output::done(args.cluster.output, &sentence, &json!({ "promoted": topics }))
         }
         MirrorCommand::Promote { args, .. } => {
@@ -175,7 +176,8 @@ pub(crate) async fn run(command: MirrorCommand) -> anyhow::Result<()> {
                 teller.tell(progress);
             };
             let promoting = async { Ok(mirror.promote(on_progress).await?) };
-            let progress = until_signal(promoting, "stopped; the same command promotes what is left").await?;
+            let progress =
+                until_signal(promoting, "interrupted; run the same command to promote the rest").await?;
             // For what only the promotion itself has found.
             teller.last = Instant::now();
             teller.tell(&progress);
@@ -215,7 +217,7 @@ impl Teller {
     fn finish(self, what: &str, progress: &Progress) -> anyhow::Result<()> {
         if self.format == Format::Table {
             let what = if progress.has(NoticeKind::Stopped) {
-                "Copied in part"
+                "Partially mirrored"
             } else {
                 what
             };
@@ -313,12 +315,12 @@ fn verified(format: Format, found: &Verified) -> anyhow::Result<()> {
     );
     let mut lines = found.differences.clone();
     lines.push(match found.differences.len() {
-        0 => format!("The same on both sides: {records} in {partitions}."),
-        count => format!("Not the same: {count} of {partitions}."),
+        0 => format!("Source and target match: {records} in {partitions}."),
+        count => format!("Source and target differ in {count} of {partitions}."),
     });
     if found.behind > 0 {
         lines.push(format!(
-            "The copies are {} behind.",
+            "The target is {} behind.",
             counted(found.behind.unsigned_abs(), "offset")
         ));
     }

@@ -20,9 +20,9 @@ pub(super) fn acls(pattern: PatternType, kind: ResourceType, name: &str, json: &
             pattern_type: pattern,
             principal: text(entry, "principal")?.into(),
             host: text(entry, "host")?.into(),
-            operation: Operation::from_name(text(entry, "operation")?).ok_or("an operation is not known")?,
+            operation: Operation::from_name(text(entry, "operation")?).ok_or("unknown ACL operation")?,
             permission: Permission::from_name(text(entry, "permissionType")?)
-                .ok_or("a permission is not known")?,
+                .ok_or("unknown ACL permission type")?,
         }))
     };
     list(&json["acls"], "rules")?.iter().map(rule).collect()
@@ -34,7 +34,7 @@ pub(super) fn token(id: &str, json: &Value) -> Parsed<Token> {
         owner: decoded(text(json, "owner")?)?,
         expires_ms: json["expiryTimestamp"].as_i64(),
         verdict: Verdict::left(
-            "a cluster takes only tokens that it has issued: its owner asks for a new one",
+            "tokens are valid only on the cluster that issued them: the owner must request a new one",
         ),
     })
 }
@@ -69,7 +69,7 @@ pub(super) fn add_entity<'a>(
             continue;
         };
         match credential(&value) {
-            None => outcome = Err(format!("its credential for {name} is not understood")),
+            None => outcome = Err(format!("invalid {name} credential")),
             Some(credential) => report.users.push(User {
                 name: user.clone(),
                 mechanism,

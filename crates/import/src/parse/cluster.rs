@@ -42,7 +42,7 @@ pub(super) fn topic(name: &str, json: &Value) -> Parsed<Topic> {
     let mut partitions = Vec::new();
     for (index, replicas) in json["partitions"]
         .as_object()
-        .ok_or("it has no object `partitions`")?
+        .ok_or("missing `partitions` object")?
     {
         partitions.push(Partition {
             index: number(index.as_bytes())?,
@@ -54,7 +54,7 @@ pub(super) fn topic(name: &str, json: &Value) -> Parsed<Topic> {
     }
     partitions.sort_by_key(|partition| partition.index);
     if partitions.is_empty() || partitions.iter().zip(0..).any(|(it, index)| it.index != index) {
-        return Err("its partitions are not counted from 0 on".to_owned());
+        return Err("partitions are not numbered consecutively from 0".to_owned());
     }
     Ok(Topic {
         name: name.to_owned(),
@@ -74,7 +74,7 @@ pub(super) fn add_to(topic: &mut Topic, place: Place<'_>, data: &[u8]) -> Parsed
     match place {
         Place::Deletion(_) => {
             topic.marked_for_deletion = true;
-            topic.verdict = Verdict::left("it is marked for deletion");
+            topic.verdict = Verdict::left("marked for deletion");
         }
         Place::State(_, index) => {
             let (json, index): (_, usize) = (json(data)?, number(index.as_bytes())?);
@@ -89,7 +89,7 @@ pub(super) fn add_to(topic: &mut Topic, place: Place<'_>, data: &[u8]) -> Parsed
             for (name, value) in settings(data)? {
                 let mut setting = verdict::of_topic_setting(&name, &value);
                 if !topic.verdict.taken {
-                    setting.verdict = Verdict::left("its topic is not taken over");
+                    setting.verdict = Verdict::left("its topic is not imported");
                 }
                 topic.settings.push(setting);
             }

@@ -70,7 +70,7 @@ impl<'a> Reading<'a> {
             Place::Folder | Place::Passing => {}
             // It may deny somebody something.
             Place::Unknown if path.starts_with("/kafka-acl/") || path.starts_with("/kafka-acl-extended/") => {
-                return Err("rules of a kind that is not known here".to_owned());
+                return Err("unknown ACL type".to_owned());
             }
             Place::Unknown => report.unknown.push(path.to_owned()),
             Place::ClusterId => report.cluster_id = Some(text(&json(data)?, "id")?.to_owned()),
@@ -132,8 +132,8 @@ impl<'a> Reading<'a> {
         let taken = self.topics.get(topic).filter(|it| it.verdict.taken);
         let verdict = match taken.is_some_and(|it| it.partitions.iter().any(|it| it.index == partition)) {
             true if offset >= 0 => Verdict::TAKEN,
-            true => Verdict::left("it stands for no offset"),
-            false => Verdict::left("its partition is not taken over"),
+            true => Verdict::left("negative offset"),
+            false => Verdict::left("its partition is not imported"),
         };
         self.report.consumer_offsets.push(ConsumerOffset {
             group: group.to_owned(),
@@ -146,29 +146,29 @@ impl<'a> Reading<'a> {
 }
 
 fn json(data: &[u8]) -> Parsed<Value> {
-    serde_json::from_slice(data).map_err(|error| format!("no JSON: {error}"))
+    serde_json::from_slice(data).map_err(|error| format!("invalid JSON: {error}"))
 }
 
 fn text<'a>(object: &'a Value, member: &str) -> Parsed<&'a str> {
     object[member]
         .as_str()
-        .ok_or_else(|| format!("it has no text `{member}`"))
+        .ok_or_else(|| format!("missing string `{member}`"))
 }
 
 fn list<'a>(value: &'a Value, what: &str) -> Parsed<&'a Vec<Value>> {
     value
         .as_array()
-        .ok_or_else(|| format!("it has no list of {what}"))
+        .ok_or_else(|| format!("missing list of {what}"))
 }
 
 fn id(value: &Value) -> Parsed<i32> {
     let id = value.as_i64().and_then(|id| i32::try_from(id).ok());
-    id.ok_or_else(|| "the id of a broker is no number".to_owned())
+    id.ok_or_else(|| "invalid broker id".to_owned())
 }
 
 fn number<T: FromStr>(digits: &[u8]) -> Parsed<T> {
     let number = str::from_utf8(digits).ok().and_then(|it| it.trim().parse().ok());
-    number.ok_or_else(|| "no number where one belongs".to_owned())
+    number.ok_or_else(|| "expected a number".to_owned())
 }
 
 /// What a znode under `/config` sets. One that is only there for its children is empty.
@@ -177,10 +177,10 @@ fn settings(data: &[u8]) -> Parsed<BTreeMap<String, String>> {
         return Ok(BTreeMap::new());
     }
     let json = json(data)?;
-    let config = json["config"].as_object().ok_or("it has no object `config`")?;
+    let config = json["config"].as_object().ok_or("missing `config` object")?;
     let texts = config.iter().map(|(name, value)| match value {
         Value::String(text) => Ok((name.clone(), text.clone())),
-        _ => Err(format!("`{name}` is no text")),
+        _ => Err(format!("`{name}` is not a string")),
     });
     texts.collect()
 }

@@ -144,7 +144,7 @@ async fn no_records_come_without_their_rules_and_no_offsets_without_their_record
         .await
     };
     let refusal = run(&report).await.unwrap_err().to_string();
-    assert!(refusal.contains("without their ACLs"), "{refusal}");
+    assert!(refusal.contains("protected by their ACLs"), "{refusal}");
     report.acls.clear();
     let summary = run(&report).await.unwrap();
     assert!(troubles(&summary).iter().any(|it| it.0 == Kind::ConsumerOffset));

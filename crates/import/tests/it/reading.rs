@@ -88,9 +88,9 @@ fn names_are_decoded_and_the_default_is_no_name() {
     for quota in [
         "user CN=Zoë O'Neil,OU=a/b+c *100%: 7.25",
         "user <default>: 3000000",
-        "any user: 2000000000",
-        "any user, client-id an app/1: 8000000",
-        "user alice, any client-id: 7000000",
+        "default user: 2000000000",
+        "default user, client-id an app/1: 8000000",
+        "user alice, default client-id: 7000000",
         "user bob, client-id clients: 6000000",
         "ip 10.1.2.3: 90",
     ] {

@@ -67,7 +67,7 @@ fn a_source_that_was_truncated_and_filled_again_is_not_copied_on() {
         let mut copy = resumed(pair(is_compacted), 12);
         assert_eq!(read(&mut copy, records(&[other, batch(&[11], 0, None)], 12)), 9);
         copy.try_again();
-        assert!(why_stopped(&copy).contains("another record at offset 9"));
+        assert!(why_stopped(&copy).contains("different records at offset 9"));
     }
 }
 
@@ -138,7 +138,7 @@ fn an_append_spans_no_more_offsets_than_a_segment_and_a_lasting_refusal_stops() 
     copy.refused(Job::Append, 11, &refusal, now);
     assert!(!copy.is_stopped() && copy.waiting_bytes() == 0);
     copy.refused(Job::Append, 11, &refusal, now + REFUSED_MAX);
-    assert!(why_stopped(&copy).starts_with("the target refuses offset 11"));
+    assert!(why_stopped(&copy).starts_with("the target rejected offset 11"));
     copy.try_again();
     assert!(copy.has_to_write());
 }

@@ -68,7 +68,7 @@ async fn group_offsets_go_forward_up_to_what_is_copied_and_not_into_an_active_gr
     member.recv().await.unwrap();
 
     let progress = sides.catch_up().await;
-    let told = ["Missed group active: its offsets are not copied: it has members at the target"];
+    let told = ["Missed group active: cannot mirror offsets: the group has active members on the target"];
     assert_eq!(grave(&progress.notices), told);
     assert_eq!(progress.groups, 4);
     assert!(progress.notices.iter().any(|it| it.about == "group ahead"));
@@ -165,6 +165,6 @@ async fn who_may_only_write_appends_no_copies() {
     sides.target.create_acls(&rules).await.unwrap();
     write(&producer(&sides.source), "t", 0, 0..1).await;
     let progress = sides.catch_up().await;
-    assert!(grave(&progress.notices)[0].starts_with("Stopped t-0: the target refuses"));
+    assert!(grave(&progress.notices)[0].starts_with("Stopped t-0: the target rejected"));
     assert_eq!(progress.records, 0);
 }

@@ -75,5 +75,5 @@ async fn nothing_is_promoted_while_groups_of_the_source_have_no_coordinator() {
     })
     .await;
     let refused = sides.mirror().promote(|_| {}).await.unwrap_err().to_string();
-    assert!(refused.contains("has no leader at the source"), "{refused}");
+    assert!(refused.contains("has no leader on the source"), "{refused}");
 }

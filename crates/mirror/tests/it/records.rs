@@ -144,10 +144,10 @@ async fn the_start_of_a_log_follows_and_what_retention_took_first_is_told() {
     }
     assert_eq!(told.len(), 2, "{told:?}");
     assert!(
-        told[0].starts_with("Missed t-0: the source deleted 5 offsets from 20 to 24"),
+        told[0].starts_with("Missed t-0: the source deleted 5 offsets between 20 and 24"),
         "{told:?}"
     );
-    assert!(told[1].contains("20 offsets from 60 to 79"), "{told:?}");
+    assert!(told[1].contains("20 offsets between 60 and 79"), "{told:?}");
 }
 
 #[tokio::test]
@@ -175,7 +175,7 @@ async fn batches_of_an_earlier_limit_and_more_than_a_segment_or_a_fetch_holds_ge
         progress
             .notices
             .iter()
-            .any(|it| it.text.contains("is raised to 700")),
+            .any(|it| it.text.contains("raised max.message.bytes to 700")),
         "{progress:?}"
     );
     for index in 0..3 {

@@ -13,7 +13,7 @@ async fn a_topic_with_records_of_its_own_or_of_an_earlier_source_is_left_alone()
     write(&producer(&sides.target), "own", 0, 0..1).await;
     let told = grave(&sides.catch_up().await.notices);
     assert!(
-        matches!(&told[..], [it] if it.starts_with("Stopped own: ") && it.contains("of its own")),
+        matches!(&told[..], [it] if it.starts_with("Stopped own: ") && it.contains("its own records")),
         "{told:?}"
     );
 
@@ -26,7 +26,7 @@ async fn a_topic_with_records_of_its_own_or_of_an_earlier_source_is_left_alone()
     assert_eq!(sides.mirror().status().await.unwrap().lag(), 9);
     let progress = sides.catch_up().await;
     assert!(
-        grave(&progress.notices)[0].contains("deleted and made again"),
+        grave(&progress.notices)[0].contains("deleted and recreated"),
         "{progress:?}"
     );
     assert_eq!((progress.records, progress.topics), (9, 1));
@@ -55,11 +55,11 @@ async fn a_copy_that_the_source_does_not_go_on_from_is_stopped_and_differs() {
     let progress = sides.catch_up().await;
     let told = grave(&progress.notices);
     assert!(
-        told[0].starts_with("Stopped longer-0: the copy ends at offset 9, the source at 5"),
+        told[0].starts_with("Stopped longer-0: the target ends at offset 9, the source at 5"),
         "{told:?}"
     );
     assert!(
-        told[1].starts_with("Stopped other-0: the source has another record at offset 2"),
+        told[1].starts_with("Stopped other-0: source and target have different records at offset 2"),
         "{told:?}"
     );
     assert_eq!(progress.records, 0);
@@ -74,7 +74,7 @@ async fn a_copy_that_the_source_does_not_go_on_from_is_stopped_and_differs() {
 #[tokio::test]
 async fn a_promotion_lasts_for_an_empty_topic_and_names_what_it_leaves() {
     let sides = Sides::start();
-    assert!(grave(&sides.catch_up().await.notices)[0].contains("none of the source's is chosen"));
+    assert!(grave(&sides.catch_up().await.notices)[0].contains("no source topic is selected"));
     for name in ["empty", "gone"] {
         create(&sides.source, name, (1, 1), &[]).await;
     }
@@ -82,7 +82,7 @@ async fn a_promotion_lasts_for_an_empty_topic_and_names_what_it_leaves() {
     sides.source.delete_topics(&["gone".to_owned()]).await.unwrap();
     until(async || sides.source.list_topics().await.unwrap().len() == 1).await;
     let told = grave(&sides.mirror().promote(|_| {}).await.unwrap().notices);
-    assert!(told[0].starts_with("Missed gone: it stays a copy"), "{told:?}");
+    assert!(told[0].starts_with("Missed gone: not promoted"), "{told:?}");
     assert!(grave(&sides.catch_up().await.notices)[0].contains("was promoted"));
     write(&producer(&sides.target), "empty", 0, 0..1).await;
 }

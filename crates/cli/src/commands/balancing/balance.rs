@@ -25,20 +25,20 @@ const HEARD_WITHIN: Duration = Duration::from_secs(15);
 /// request back when it is done, too, and the broker that is asked may not have heard of its last steps by then.
 const UNEVEN_LOOKS: usize = 8;
 
-const GOES_ON: &str = "the cluster goes on balancing; `gracchus cluster balance --stop` stops it";
+const GOES_ON: &str = "balancing continues in the cluster; stop it with `gracchus cluster balance --stop`";
 
 #[derive(Debug, Args)]
 pub(crate) struct BalanceArgs {
-    /// Show each step and its reason, and change nothing
+    /// Show each step and its reason without changing anything
     #[arg(long, group = "instead")]
     plan: bool,
-    /// Take back the moves that even out the cluster, and begin no more until --resume; drains go on
+    /// Cancel the balancer's reassignments and pause it until --resume; drains continue
     #[arg(long, group = "instead")]
     stop: bool,
-    /// Let the balancer act by itself again
+    /// Resume automatic balancing
     #[arg(long, group = "instead")]
     resume: bool,
-    /// Return once the cluster has been asked
+    /// Return as soon as the request is accepted
     #[arg(long, group = "instead")]
     no_wait: bool,
     #[command(flatten)]
@@ -55,14 +55,14 @@ pub(crate) async fn run(args: BalanceArgs) -> anyhow::Result<()> {
         ];
         change(&client, &changes).await?;
         let sentence =
-            "the balancer is stopped, but for drains; `gracchus cluster balance --resume` starts it again";
+            "balancer stopped (drains continue); resume it with `gracchus cluster balance --resume`";
         return output::done(format, sentence, &json!({ "enabled": false }));
     }
     if args.resume {
         change(&client, &[(BALANCER_ENABLE, set("true"))]).await?;
         return output::done(
             format,
-            "the balancer acts by itself again",
+            "automatic balancing resumed",
             &json!({ "enabled": true }),
         );
     }
@@ -115,16 +115,16 @@ async fn follow(client: &Client, format: Format, left: Left) -> anyhow::Result<(
         let is_over = !look.is_requested && (was_heard || is_even);
         if is_over && (is_even || look.settings.is_enabled) {
             drop(watch);
-            return output::done(format, "the cluster is even", &json!({ "even": true }));
+            return output::done(format, "the cluster is balanced", &json!({ "even": true }));
         }
         if ending.is_stopped(is_over) {
             drop(watch);
-            let sentence = format!("the balancer was stopped; steps that are left: {}", left.steps);
+            let sentence = format!("the balancer was stopped; steps remaining: {}", left.steps);
             output::done(format, &sentence, &json!({ "even": false, "steps": left.steps }))?;
             return Err(Exit(LEFT_TO_SEE_TO).into());
         }
         let mut in_the_way = blocked_lines(&plan.blocked);
-        in_the_way.extend(plan.wait.map(|why| format!("the balancer waits: {why}")));
+        in_the_way.extend(plan.wait.map(|why| format!("the balancer is waiting: {why}")));
         watch.show(&look, left, in_the_way);
     }
 }

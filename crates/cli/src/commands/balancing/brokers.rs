@@ -17,20 +17,21 @@ use crate::output::{self, dash};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum BrokerCommand {
-    /// Show what each broker holds and leads, and what the balancer does
+    /// List brokers with their replicas, leaders and disk usage, and the balancer's state
     List(ClusterArgs),
-    /// Move all replicas off a broker, also off one that is down
+    /// Reassign all replicas away from a broker, even if it is offline
     ///
-    /// The cluster does the work, and goes on after Ctrl-C. Ends with 0 when the broker is empty, with 3 when what is left
-    /// cannot move; then each partition is named with its reason.
+    /// The drain runs in the cluster and continues after Ctrl-C. Exits with 0 when the broker is empty, or
+    /// with 3 when the remaining replicas cannot be reassigned; each partition is then listed with the
+    /// reason.
     Drain(DrainArgs),
-    /// Have the cluster forget a broker that holds no replicas
+    /// Unregister a broker that hosts no replicas
     Remove(RemoveArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct RemoveArgs {
-    /// The broker's id
+    /// Broker id
     id: i32,
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -117,12 +118,12 @@ async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
     let held: Vec<String> = look.held_by(id).map(|it| it.name.to_string()).collect();
     if !held.is_empty() {
         bail!(
-            "broker {id} still holds replicas of {}; `gracchus broker drain {id}` moves them, or says why it cannot",
+            "broker {id} still hosts replicas of {}; reassign them with `gracchus broker drain {id}`",
             named(&held)
         );
     }
     let Some(broker) = look.broker(id) else {
-        bail!("there is no broker {id}; `gracchus broker list` shows those that there are");
+        bail!("broker {id} does not exist; see `gracchus broker list`");
     };
     // Only a registered broker's settings can be changed, and the next with this id is not to be drained.
     if broker.is_draining {
@@ -131,9 +132,10 @@ async fn remove(args: RemoveArgs) -> anyhow::Result<()> {
     client.unregister_broker(id).await?;
     let sentence = match broker.is_up {
         true => format!(
-            "broker {id} is removed; it still runs, and joins again if it is restarted: stop it for good"
+            "broker {id} removed; it is still running and will register again if restarted: shut it down \
+             permanently"
         ),
-        false => format!("broker {id} is removed"),
+        false => format!("broker {id} removed"),
     };
     output::done(args.cluster.output, &sentence, &json!({ "removed": id }))
 }

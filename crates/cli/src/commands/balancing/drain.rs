@@ -22,15 +22,15 @@ const STUCK_LOOKS: usize = 5;
 
 #[derive(Debug, Args)]
 pub(crate) struct DrainArgs {
-    /// The broker's id; it may be down
+    /// Broker id; the broker may be offline
     id: i32,
-    /// Show each step and what cannot move, and change nothing
+    /// Show each step and any blocked replicas without changing anything
     #[arg(long, group = "instead")]
     plan: bool,
-    /// End the drain: running moves are taken back, what has moved stays
+    /// Cancel the drain and its running reassignments; completed ones are not reverted
     #[arg(long, group = "instead")]
     cancel: bool,
-    /// Return once the cluster has been asked
+    /// Return as soon as the request is accepted
     #[arg(long, group = "instead")]
     no_wait: bool,
     /// Whether the caller goes on to stop the broker and remove it, so that nobody is told to.
@@ -46,12 +46,14 @@ pub(super) async fn run(args: DrainArgs) -> anyhow::Result<()> {
     let is_registered = look.broker(id).is_some();
     // What one that was unregistered has left behind is moved without being asked for, unless the balancer is stopped.
     if !is_registered && (args.cancel || look.held_by(id).next().is_none()) {
-        bail!("there is no broker {id}; `gracchus broker list` shows those that there are");
+        bail!("broker {id} does not exist; see `gracchus broker list`");
     }
     if args.cancel {
         client.drain_broker(id, Drain::End).await?;
         let sentence =
-            format!("broker {id} is not drained any more; `gracchus cluster balance` gives it its share");
+            format!(
+                "drain of broker {id} cancelled; run `gracchus cluster balance` to assign it replicas again"
+            );
         return output::done(format, &sentence, &json!({ "broker": id, "draining": false }));
     }
     take_as_drained(&mut look, id);
@@ -65,14 +67,15 @@ pub(super) async fn run(args: DrainArgs) -> anyhow::Result<()> {
         client.drain_broker(id, Drain::Begin).await?;
     }
     let goes_on = format!(
-        "the cluster goes on draining broker {id}; `gracchus broker drain {id}` shows how far, with --cancel it ends"
+        "the drain of broker {id} continues in the cluster; follow it with `gracchus broker drain {id}`, or \
+         add --cancel to cancel it"
     );
     if args.no_wait {
         return output::done(format, &goes_on, &json!({ "broker": id, "draining": true }));
     }
     let at_the_end = match args.is_part_of_removal {
         true => format!("broker {id} is empty"),
-        false => format!("broker {id} is empty; stop it, and `gracchus broker remove {id}` removes it"),
+        false => format!("broker {id} is empty; stop it, then run `gracchus broker remove {id}`"),
     };
     until_signal(follow(&client, format, id, &look, &at_the_end), &goes_on).await
 }
@@ -116,7 +119,7 @@ async fn follow(
         let is_drained = look.broker(id).is_none_or(|broker| broker.is_draining);
         if was_heard && !is_drained {
             bail!(
-                "the drain of broker {id} was cancelled; replicas that it still holds: {}",
+                "the drain of broker {id} was cancelled; replicas remaining: {}",
                 left.steps
             );
         }
@@ -146,8 +149,8 @@ async fn follow(
 fn give_up(format: Format, id: i32, blocked: &[Blocked]) -> anyhow::Result<()> {
     let mut lines = blocked_lines(blocked);
     lines.push(format!(
-        "replicas that broker {id} still holds: {}. They leave as soon as they can; `gracchus broker drain {id} \
-         --cancel` ends the drain",
+        "replicas remaining on broker {id}: {}; they will be reassigned as soon as possible, or cancel with \
+         `gracchus broker drain {id} --cancel`",
         blocked.len()
     ));
     let json = json!({ "broker": id, "replicas": blocked.len(), "blocked": blocked_json(blocked) });

@@ -113,9 +113,9 @@ impl Look {
     pub(super) fn balancer(&self) -> String {
         let mut said = self.told.iter();
         let state = said
-            .find_map(|(id, said)| Some(format!("the balancer, on broker {id}, {}", said.state.as_ref()?)));
+            .find_map(|(id, said)| Some(format!("the balancer on broker {id} {}", said.state.as_ref()?)));
         state.unwrap_or_else(|| {
-            "no balancer answers: it runs on the Gracchus broker with the lowest id that serves".to_owned()
+            "no balancer responded; it runs on the unfenced Gracchus broker with the lowest id".to_owned()
         })
     }
 }
@@ -131,14 +131,14 @@ async fn settings_of(
     told: &BTreeMap<i32, BalancingDescription>,
 ) -> Result<Vec<ConfigEntry>, ClientError> {
     let Some((id, _)) = told.iter().min_by_key(|(_, said)| said.state.is_none()) else {
-        return Err(ClientError::Unreachable("no broker tells of its disks".into()));
+        return Err(ClientError::Unreachable("no broker described its log directories".into()));
     };
     let resources = [ConfigResource::Broker(*id)];
     let mut outcomes = client.describe_configs(&resources, ConfigDetail::Values).await?;
     match outcomes.pop() {
         Some((_, Ok(entries))) => Ok(entries),
         Some((_, Err(error))) => Err(ClientError::Broker {
-            what: "reading the balancer's settings".into(),
+            what: "describing the balancer configuration".into(),
             error,
         }),
         None => Ok(Vec::new()),

@@ -33,7 +33,7 @@ fn blocked_lines(blocked: &[Blocked]) -> Vec<String> {
     }
     let lines = by_reason.iter();
     lines
-        .map(|((broker, why), names)| format!("cannot leave broker {broker}: {}: {why}", named(names)))
+        .map(|((broker, why), names)| format!("blocked on broker {broker}: {}: {why}", named(names)))
         .collect()
 }
 
@@ -69,11 +69,11 @@ fn print_plan(format: Format, plan: &Plan, balancer: &str) -> anyhow::Result<()>
     };
     if !plan.steps.is_empty() {
         let rows = plan.steps.iter().map(row).collect();
-        output::text(&output::table(&["PARTITION", "STEP", "COPIES", "WHY"], rows))?;
+        output::text(&output::table(&["PARTITION", "STEP", "SIZE", "REASON"], rows))?;
     }
-    let mut lines = vec![format!("steps: {}; to copy: {}", plan.steps.len(), size(bytes))];
+    let mut lines = vec![format!("steps: {}; data to move: {}", plan.steps.len(), size(bytes))];
     lines.extend(blocked_lines(&plan.blocked));
-    lines.extend(waits.map(|why| format!("nothing is evened out while {why}")));
+    lines.extend(waits.map(|why| format!("balancing is on hold: {why}")));
     lines.push(below_steps(balancer, plan.steps.len()));
     lines
         .iter()

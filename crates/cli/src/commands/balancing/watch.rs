@@ -66,7 +66,7 @@ impl Watch {
             tokio::time::sleep(PAUSE).await;
             match Look::at(client).await {
                 Ok(look) => return Ok(look),
-                Err(error) if error.is_retriable() => self.bar.say(&format!("{error}; asking again")),
+                Err(error) if error.is_retriable() => self.bar.say(&format!("{error}; retrying")),
                 Err(error) => return Err(error.into()),
             }
         }
@@ -81,7 +81,7 @@ impl Watch {
         };
         self.total = self.total.max(now);
         if self.counts_bytes {
-            self.bar.note(&format!("{} to go: {}", self.steps, left.steps));
+            self.bar.note(&format!("{} remaining: {}", self.steps, left.steps));
         }
         self.bar.set(self.total - now, self.total);
         for line in in_the_way.iter().filter(|line| self.seen.contains(*line)) {
@@ -101,7 +101,7 @@ impl Watch {
 
     fn explain(&self, look: &Look) {
         let (seconds, balancer) = (STANDSTILL.as_secs(), look.balancer());
-        self.bar.say(&format!("no nearer for {seconds}s; {balancer}"));
+        self.bar.say(&format!("no progress for {seconds} s; {balancer}"));
         let sizes = look.facts.sizes();
         let running = || look.facts.partitions.iter().filter(|it| is_copied(it));
         for partition in running().take(SHOWN) {
@@ -109,13 +109,13 @@ impl Watch {
             let whole = size(sizes.get(&partition.name).copied().unwrap_or(0));
             let (name, to, copied) = (&partition.name, to.join(", "), size(look.copied(partition)));
             self.bar.say(&format!(
-                "  {name} moves to broker {to}, which has {copied} of {whole}"
+                "  {name}: reassigning to broker {to}, {copied} of {whole} replicated"
             ));
         }
         if running().next().is_some() {
             self.bar.say(
-                "  where clients write faster than is copied, raise reassignment.min.bytes.per.second; else see that \
-                 broker's log",
+                "  if producers write faster than replication, raise reassignment.min.bytes.per.second; \
+                 otherwise check the target broker's log",
             );
         }
     }

@@ -25,46 +25,47 @@ const PASSWORD: &str = "GRACCHUS_ZOOKEEPER_PASSWORD";
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ImportCommand {
-    /// Report what a cluster keeps in ZooKeeper; make it here, and copy records and group offsets. ZooKeeper is only read
+    /// Import a ZooKeeper-based cluster: metadata, records and group offsets. ZooKeeper is only read
     Zookeeper(Box<ZookeeperArgs>),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct ZookeeperArgs {
-    /// What the old brokers have as zookeeper.connect: HOST:PORT,HOST:PORT/CHROOT
+    /// The source cluster's zookeeper.connect: HOST:PORT,HOST:PORT/CHROOT
     #[arg(value_name = "ZOOKEEPER")]
     servers: String,
-    /// Only tell what there is and what would be taken over; no broker is asked
+    /// Only report what ZooKeeper holds and what would be imported; contacts no broker
     #[arg(long)]
     report: bool,
-    /// Go on copying until Ctrl-C
+    /// Keep mirroring until Ctrl-C
     #[arg(long, conflicts_with_all = ["report", "no_records"])]
     follow: bool,
-    /// Make topics empty, and ask no old broker
+    /// Create empty topics without contacting the source brokers
     #[arg(long)]
     no_records: bool,
-    /// Import no ACLs: the records are then open to whomever the target admits
+    /// Skip ACLs; imported records are then open to any client that the target admits
     #[arg(long, conflicts_with = "report")]
     no_acls: bool,
-    /// Import although znodes could not be read or understood
-    #[arg(long)]
+    /// Import even if some znodes cannot be read or parsed
+    #[arg(long = "ignore-errors", alias = "ignore-faults")]
     ignore_faults: bool,
-    /// Log in to ZooKeeper by SASL (DIGEST-MD5), with the password in GRACCHUS_ZOOKEEPER_PASSWORD
+    /// User for SASL (DIGEST-MD5) authentication to ZooKeeper; set the password in
+    /// GRACCHUS_ZOOKEEPER_PASSWORD
     #[arg(long, value_name = "NAME")]
     zookeeper_user: Option<String>,
-    /// Log in by ZooKeeper's scheme `digest` instead of SASL
+    /// Authenticate with ZooKeeper's `digest` scheme instead of SASL
     #[arg(long, requires = "zookeeper_user")]
     zookeeper_digest: bool,
-    /// The old brokers, as host:port, separated by commas [default: as ZooKeeper has them]
+    /// Source brokers, as comma-separated host:port [default: those registered in ZooKeeper]
     #[arg(long, value_name = "SERVERS")]
     from: Option<String>,
-    /// Their listener [default: the first with the security.protocol of --from-config]
+    /// Source listener to connect to [default: the first with the security.protocol of --from-config]
     #[arg(long, value_name = "NAME", conflicts_with = "from")]
     from_listener: Option<String>,
-    /// A file of Kafka's client settings that says how to connect to them
+    /// Kafka client configuration file for the source brokers
     #[arg(long, value_name = "FILE")]
     from_config: Option<PathBuf>,
-    /// How to print
+    /// Output format
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
     #[command(flatten)]
@@ -91,8 +92,8 @@ pub(crate) async fn run(ImportCommand::Zookeeper(args): ImportCommand) -> anyhow
 async fn make(args: &ZookeeperArgs, report: &Report) -> anyhow::Result<bool> {
     if let Some(fault) = report.faults.first().filter(|_| !args.ignore_faults) {
         bail!(
-            "nothing was made, since {} could not be read or understood, such as {}: {}\n  hint: --report names all; \
-             --zookeeper-user logs in; --ignore-faults imports the rest",
+            "nothing was imported: {} could not be read or parsed, such as {}: {}\n  hint: list them with \
+             --report, authenticate with --zookeeper-user, or import the rest with --ignore-errors",
             counted(report.faults.len(), "znode"),
             output::harmless(&fault.path),
             output::harmless(&fault.why)
@@ -113,7 +114,7 @@ async fn make(args: &ZookeeperArgs, report: &Report) -> anyhow::Result<bool> {
         bar.set(copied, copied.saturating_add(progress.lag().unsigned_abs()));
     };
     let running = async { Ok(import.run(&mut show).await?) };
-    let summary = until_signal(running, "the same command goes on where this one was").await;
+    let summary = until_signal(running, "interrupted; run the same command to resume").await;
     bar.clear();
     let summary = summary?;
     let promote = import
@@ -131,8 +132,8 @@ async fn make(args: &ZookeeperArgs, report: &Report) -> anyhow::Result<bool> {
         quotas.find(|it| it.name == "producer_byte_rate" && it.entity.values().all(Option::is_none))
     {
         eprintln!(
-            "warning: the producer_byte_rate of {} holds for the rest of the copy too: give the user who imports a higher \
-             one with `gracchus quota`, until the topics are promoted",
+            "warning: the producer_byte_rate quota of {} also throttles the rest of the import; give the \
+             importing user a higher one with `gracchus quota` until the topics are promoted",
             quota.whose()
         );
     }
@@ -158,7 +159,7 @@ async fn follow(import: &Import<'_>, format: Format, mut told: BTreeSet<Notice>)
         let (records, lag) = (progress.records, progress.lag());
         second += 1;
         if second % 5 == 0 && last.replace((records, lag)) != Some((records, lag)) {
-            let sentence = format!("following: {} more, {lag} behind", counted(records, "record"));
+            let sentence = format!("following: {} mirrored, lag {lag}", counted(records, "record"));
             // The copy goes on, though nobody reads of it.
             let _ = output::done(format, &sentence, &json!({ "records": records, "lag": lag }));
         }
@@ -173,7 +174,7 @@ impl ZookeeperArgs {
         };
         let missing = |_| {
             Usage(format!(
-                "--zookeeper-user takes the password from {PASSWORD}: set that"
+                "--zookeeper-user requires the password in {PASSWORD}"
             ))
         };
         let password = Secret::new(std::env::var(PASSWORD).map_err(missing)?);
@@ -204,15 +205,16 @@ impl ZookeeperArgs {
             let addresses = report.addresses(self.from_listener.as_deref(), protocol);
             if addresses.is_empty() {
                 bail!(
-                    "no old broker that runs has a listener {}\n  hint: --report names brokers and listeners; \
-                     --from-config says how to connect; --no-records does without them",
+                    "no running source broker has a {} listener\n  hint: list brokers and listeners with \
+                     --report, configure the connection with --from-config, or skip the records with \
+                     --no-records",
                     self.from_listener.as_deref().unwrap_or(protocol)
                 );
             }
             connect.bootstrap_server = Some(addresses.join(","));
         }
         // The usual hints name the target's flags, so the cause is put into words.
-        let told = |error| anyhow!("the old brokers (--from, --from-listener, --from-config): {error:#}");
+        let told = |error| anyhow!("source cluster (--from, --from-listener, --from-config): {error:#}");
         connect.client().await.map(Some).map_err(told)
     }
 

@@ -7,13 +7,15 @@ use serde_json::{Value, json};
 use crate::bar::size;
 use crate::output::{dash, harmless, joined, or_dash, table, table_of};
 
-pub(super) const MIGRATED: &str = "this cluster has begun its move to KRaft: ZooKeeper may be behind, and `gracchus mirror` asks the brokers alone";
-const TAKEN: &str = "TAKEN OVER";
+pub(super) const MIGRATED: &str =
+    "this cluster has started migrating to KRaft, so ZooKeeper may be stale; `gracchus mirror` reads only \
+     from the brokers";
+const TAKEN: &str = "IMPORT";
 const KINDS: [(Kind, &str); 6] = [
     (Kind::User, "credentials"),
-    (Kind::BrokerSetting, "settings of brokers"),
+    (Kind::BrokerSetting, "broker configs"),
     (Kind::Topic, "topics"),
-    (Kind::ConsumerOffset, "old consumers' offsets"),
+    (Kind::ConsumerOffset, "legacy consumer offsets"),
     (Kind::Quota, "quotas"),
     (Kind::Acl, "ACLs"),
 ];
@@ -46,7 +48,7 @@ fn of_topic(topic: &Topic) -> Row {
         (topic.being_reassigned, "being reassigned"),
         (
             topic.partitions.iter().any(|it| it.leader.is_none()),
-            "lacks a leader",
+            "leader missing",
         ),
     ];
     let mut brokers: Vec<i32> = topic
@@ -70,7 +72,7 @@ fn of_topic(topic: &Topic) -> Row {
 /// `json` is the same report.
 pub(super) fn report(report: &Report, json: &Value) -> String {
     let mut page = format!(
-        "Cluster {}, controller {} in epoch {}\n",
+        "Cluster {}, controller {}, controller epoch {}\n",
         harmless(&dash(report.cluster_id.as_ref())),
         dash(report.controller),
         dash(report.controller_epoch)
@@ -90,14 +92,14 @@ pub(super) fn report(report: &Report, json: &Value) -> String {
         ]
     });
     page += &section("Brokers", &["ID", "RACK", "LISTENERS"], &mut brokers);
-    let columns = ["TOPIC", "ID", "PARTITIONS", "REPLICAS", "ON", "STATE", TAKEN];
+    let columns = ["TOPIC", "ID", "PARTITIONS", "REPLICATION", "BROKERS", "STATE", TAKEN];
     page += &section("Topics", &columns, &mut report.topics.iter().map(of_topic));
     let topics = report.topics.iter();
     let mut settings =
         topics.flat_map(|topic| topic.settings.iter().map(|it| of_setting(topic.name.clone(), it)));
     page += &section(
-        "Settings of topics",
-        &["TOPIC", "SETTING", "VALUE", TAKEN],
+        "Topic configs",
+        &["TOPIC", "KEY", "VALUE", TAKEN],
         &mut settings,
     );
     let whose = |broker: Option<i32>| broker.map_or("all".to_owned(), |id| id.to_string());
@@ -106,8 +108,8 @@ pub(super) fn report(report: &Report, json: &Value) -> String {
         .iter()
         .map(|it| of_setting(whose(it.broker), &it.setting));
     page += &section(
-        "Settings of brokers",
-        &["BROKER", "SETTING", "VALUE", TAKEN],
+        "Broker configs",
+        &["BROKER", "KEY", "VALUE", TAKEN],
         &mut settings,
     );
     page += &match json["acls"].as_array().filter(|acls| !acls.is_empty()) {
@@ -120,7 +122,7 @@ pub(super) fn report(report: &Report, json: &Value) -> String {
             ];
             let columns = [&resource[..], &["permission", "principal", "host", "operation"]].concat();
             format!(
-                "\nACLs, all taken over: {}\n{}",
+                "\nACLs (all imported): {}\n{}",
                 acls.len(),
                 table_of(&columns, acls)
             )
@@ -158,10 +160,10 @@ fn of_clients(report: &Report) -> String {
             &["USER", "MECHANISM", "ITERATIONS", TAKEN],
             &mut users,
         ),
-        section("Quotas", &["OF", "QUOTA", "VALUE", TAKEN], &mut quotas),
+        section("Quotas", &["ENTITY", "QUOTA", "VALUE", TAKEN], &mut quotas),
         section("Delegation tokens", &["ID", "OWNER", TAKEN], &mut tokens),
         section(
-            "Old consumers' offsets",
+            "Legacy consumer offsets",
             &["GROUP", "PARTITION", "OFFSET", TAKEN],
             &mut offsets,
         ),
@@ -175,10 +177,10 @@ fn of_znodes(report: &Report) -> String {
         .faults
         .iter()
         .map(|it| vec![it.path.clone(), it.why.clone()]);
-    section("Unknown znodes, not taken over", &["PATH"], &mut unknown)
+    section("Unknown znodes (not imported)", &["PATH"], &mut unknown)
         + &section(
-            "Znodes that could not be read or understood",
-            &["PATH", "WHY"],
+            "Unreadable or invalid znodes",
+            &["PATH", "REASON"],
             &mut faults,
         )
 }
@@ -206,7 +208,7 @@ pub(super) fn summary(report: &Report, summary: &Summary, promote: Option<&str>)
         [&[(*name).to_owned()], &counts[..]].concat()
     };
     let mut page = table(
-        &["WHAT", "MADE", "THERE ALREADY", "NOT MADE"],
+        &["RESOURCE", "CREATED", "EXISTING", "NOT CREATED"],
         KINDS.iter().map(row).collect(),
     );
     let troubles = summary.done.iter();
@@ -216,22 +218,24 @@ pub(super) fn summary(report: &Report, summary: &Summary, promote: Option<&str>)
     let notices = summary.copied.iter().flat_map(|it| &it.notices);
     rows.extend(notices.map(|it| vec![it.about.clone(), it.text.clone()]));
     if !rows.is_empty() {
-        page += &section("To see to", &["WHAT", "WHY"], &mut rows.into_iter());
+        page += &section("Problems", &["RESOURCE", "REASON"], &mut rows.into_iter());
     }
     let left = left(report);
     if left > 0 {
         page += &format!(
-            "\nNot taken over: {}, which --report names with the reasons.\n",
-            counted(left, "thing")
+            "\nNot imported: {}; --report lists the reasons.\n",
+            counted(left, "item")
         );
     }
     let copied = summary.copied.as_ref().map(|it| {
         let (records, groups) = (counted(it.records, "record"), counted(it.groups, "group"));
-        page += &format!("\nCopied {records} ({}), and the offsets of {groups}.\n", size(it.bytes));
+        page += &format!("\nCopied {records} ({}) and the offsets of {groups}.\n", size(it.bytes));
         json!({ "records": it.records, "bytes": it.bytes, "groups": it.groups, "lag": it.lag(), "notices": it.notices })
     });
     if let Some(promote) = promote {
-        page += "The topics refuse producers until the cut: stop the old cluster's clients, end this command if it follows, run\n";
+        page +=
+            "The topics reject writes until cutover: stop the source cluster's clients, stop this command \
+             if it runs with --follow, run\n";
         page += &format!(
             "  {}\nand start the clients on this cluster.\n",
             harmless(promote)

@@ -85,7 +85,7 @@ pub(super) fn earlier(step: Step, state: &State, way: &Way) -> Option<String> {
         Retire if !seats::old_voters(state, way).is_empty() => Voters,
         _ => return None,
     };
-    Some(format!("--step {earlier} comes first"))
+    Some(format!("run --step {earlier} first"))
 }
 
 impl Checks<'_> {
@@ -122,22 +122,22 @@ impl Checks<'_> {
             match node.kind {
                 // That may be why somebody goes back.
                 Some(kind) if kind != way.to && (way.to == Kind::Kafka || way.lost.contains(&id)) => {
-                    self.note(format!("node {id} does not run, and is replaced without its help"));
+                    self.note(format!("node {id} is offline and will be replaced without being contacted"));
                 }
                 _ if node.broker.is_none() && state.following(id).is_some() => self.hold(
                     EVERY_STEP,
                     format!(
-                        "controller {id} does not answer at {}: open that port to this machine, and name its client \
-                         settings with --controller-config",
+                        "controller {id} is unreachable at {}: open that port to this host and pass its \
+                         client configuration with --controller-config",
                         output::dash(node.controller_address())
                     ),
                 ),
                 Some(kind) if kind == way.to => {
-                    self.hold(&[Trial, Replicas, Voters, Retire], format!("node {id} does not run: start it"));
+                    self.hold(&[Trial, Replicas, Voters, Retire], format!("node {id} is offline: start it"));
                 }
                 _ => self.hold(
                     EVERY_STEP,
-                    format!("node {id} does not run: start it; if it is gone for good, add --lost {id}"),
+                    format!("node {id} is offline: start it, or add --lost {id} if it is permanently lost"),
                 ),
             }
         }
@@ -159,19 +159,20 @@ impl Checks<'_> {
         }
         let steps = &[Check, Trial, Replicas, Retire];
         if !unled.is_empty() {
-            let text = format!("nobody leads {}: start the brokers that have them", named(unled));
+            let text = format!("offline partitions {}: start the brokers that host them", named(unled));
             self.hold(steps, text);
         }
         if !behind.is_empty() {
-            let text = "are under-replicated: `gracchus cluster health` says on which brokers";
-            self.hold(steps, format!("{} {text}", named(behind)));
+            let text = "`gracchus cluster health` shows the affected brokers";
+            self.hold(steps, format!("under-replicated partitions {}: {text}", named(behind)));
         }
     }
 
     fn leftovers(&mut self) {
         if marks::has_throttles(self.state) {
-            let text = "throttles of a move are set; if none runs, they are those of one that was killed, and any --step \
-                        removes them";
+            let text =
+                "migration throttles are set; if no migration is running, an interrupted run left them, and \
+                 any --step removes them";
             self.note(text.to_owned());
         }
     }
@@ -185,24 +186,25 @@ impl Checks<'_> {
             .map(|it| it.id)
             .collect();
         if !old.is_empty() {
-            let text = "runs a release of Apache Kafka before 4.3: upgrade it first";
+            let text = "runs an Apache Kafka release older than 4.3: upgrade it first";
             self.stop(EVERY_STEP, format!("node {} {text}", named(old)));
         }
         if level < OLDEST_LEVEL {
-            let text = "voters cannot change before 3.9-IV0: raise it with `kafka-features.sh upgrade --release-version 4.3`";
+            let text = "voter changes require 3.9-IV0: upgrade it with `kafka-features.sh upgrade \
+                 --release-version 4.3`";
             self.stop(
                 EVERY_STEP,
-                format!("metadata.version is {}, and {text}", release(level)),
+                format!("metadata.version is {}, but {text}", release(level)),
             );
         }
         if self.way.to == Kind::Kafka {
             if state.level(FORMAT) > 0 {
-                let text = "is finalised, and Apache Kafka does not start on it: lower it as \
-                            docs/operations/restarts-and-upgrades.md says, where that is still possible";
+                let text = "is finalised, which prevents Apache Kafka from starting: downgrade it if still \
+                     possible (see docs/operations/restarts-and-upgrades.md)";
                 self.stop(EVERY_STEP, format!("{FORMAT} {} {text}", state.level(FORMAT)));
             }
             let text = format!(
-                "metadata.version is {}: no earlier release of Apache Kafka can join",
+                "metadata.version is {}: older Apache Kafka releases cannot join",
                 release(level)
             );
             return self.note(text);
@@ -212,11 +214,11 @@ impl Checks<'_> {
             let max = served.get(name.as_str()).map_or(0, |levels| levels.max);
             if *level > max {
                 let text = format!(
-                    "the cluster has {name} {level}, and this version of Gracchus serves up to {max}"
+                    "the cluster has {name}={level}, but this version of Gracchus supports up to {max}"
                 );
                 self.stop(
                     EVERY_STEP,
-                    text + ": take a newer one, or lower it with kafka-features.sh",
+                    text + ": use a newer version, or downgrade the feature with kafka-features.sh",
                 );
             }
         }
@@ -225,7 +227,8 @@ impl Checks<'_> {
             .any(|it| it.newest_level > Some(METADATA_VERSION_MAX))
         {
             self.note(
-                "Apache Kafka is newer than this version of Gracchus: raise no feature level".to_owned(),
+                "Apache Kafka is newer than this version of Gracchus: do not upgrade any feature level"
+                    .to_owned(),
             );
         }
     }
@@ -237,20 +240,20 @@ impl Checks<'_> {
             has("zookeeper.connect") && !has(VOTERS) && !has(BOOTSTRAP_SERVERS)
         };
         if state.of_kind(Kind::Gracchus).any(is_on_zookeeper) {
-            let text = "the cluster runs on ZooKeeper, where Apache Kafka cannot join it: see \"Leaving ZooKeeper\" in \
-                        docs/operations/zookeeper.md";
+            let text = "the cluster runs in ZooKeeper mode, so Apache Kafka cannot join it: see \"Leaving \
+                 ZooKeeper\" in docs/operations/zookeeper.md";
             return self.stop(EVERY_STEP, text.to_owned());
         }
         if state.level(KRAFT_VERSION) == 0 {
-            let text = "the voters are fixed by controller.quorum.voters (kraft.version 0): add --dynamic-quorum, or run \
-                        `kafka-features.sh upgrade --feature kraft.version=1`. Both kinds of nodes work with that, and it \
-                        cannot be undone";
+            let text = "the cluster has a static quorum (controller.quorum.voters, kraft.version=0): add \
+                 --dynamic-quorum, or run `kafka-features.sh upgrade --feature kraft.version=1`; both \
+                 Apache Kafka and Gracchus support it, and it cannot be undone";
             self.stop(&[Check, Nodes, Voters], text.to_owned());
         }
         for old in files::unreplaced(state, way) {
             let twin = way.twin(old.id);
             if state.is(twin, way.to.other()) {
-                let text = format!("node {} would be replaced by {twin}, which is taken", old.id);
+                let text = format!("node {} would be replaced by id {twin}, which is in use", old.id);
                 self.stop(&[Check, Nodes], text + ": choose another --id-offset");
             }
         }
@@ -270,16 +273,18 @@ impl Checks<'_> {
         let joining: Vec<i32> = joining.map(|node| node.id).collect();
         if !joining.is_empty() {
             let text =
-                format!("has {AUTO_JOIN}, and would vote again once it is removed: restart it without");
+                format!(
+                    "has {AUTO_JOIN}=true and would rejoin the quorum once removed: disable it and restart"
+                );
             self.stop(&[Check, Voters], format!("node {} {text}", named(joining)));
         }
         let (new, needed) = (seats::controllers(state, way.to).count(), old.len().min(3));
         if new < needed {
             let text = format!(
-                "{new} controllers of {} run, and the quorum needs {needed}",
+                "the quorum needs {needed} running {} controllers, found {new}",
                 way.to
             );
-            self.hold(&[Voters], text + ": --step nodes adds them");
+            self.hold(&[Voters], text + "; add them with --step nodes");
         }
     }
 
@@ -290,7 +295,7 @@ impl Checks<'_> {
         if seats::controllers(state, way.to).next().is_none() || unguided.is_empty() {
             return;
         }
-        let nodes = format!("node {} names no new controller in its file", named(unguided));
+        let nodes = format!("the configuration file of node {} lists no new controller", named(unguided));
         let restart = format!(
             "a restart with {BOOTSTRAP_SERVERS}={}",
             files::controllers(state, way)
@@ -298,12 +303,13 @@ impl Checks<'_> {
         let has_guide = seats::controllers(state, way.to.other()).count() > 1;
         if has_guide || seats::old_voters(state, way).is_empty() {
             return self.note(format!(
-                "{nodes}. Once the voters have moved, it loses the quorum at the next election, and comes back only by \
-                 {restart}"
+                "{nodes}; after the voters are replaced, the node loses contact with the quorum at the next \
+                 election and needs {restart}"
             ));
         }
         let text = format!(
-            "{nodes}, and would lose the quorum with the only old voter: it needs {restart} in place of {VOTERS}"
+            "{nodes}, so it would lose the quorum when the only old voter is removed: it needs {restart} in \
+             place of {VOTERS}"
         );
         self.stop(&[Voters], text);
     }
@@ -319,7 +325,7 @@ impl Checks<'_> {
             let topics: Vec<&String> = topics.map(|(name, _)| name).collect();
             if !topics.is_empty() {
                 let text = format!(
-                    "topic {} has {key}, which Apache Kafka would ignore: delete it",
+                    "topic {} sets {key}, which Apache Kafka would ignore: delete the override",
                     named(topics)
                 );
                 self.stop(&[Check, Nodes, Trial, Replicas], text);
@@ -339,13 +345,13 @@ impl Checks<'_> {
             let lacking = &common - &listeners_of(new);
             if !lacking.is_empty() {
                 let text = format!(
-                    "node {} lacks what the old brokers have: {}",
+                    "node {} lacks what the old brokers provide: {}",
                     new.id,
                     named(lacking)
                 );
                 self.stop(
                     &[Check, Trial, Replicas, Retire],
-                    text + "; change its file and restart it",
+                    text + "; update its configuration file and restart it",
                 );
             }
         }
@@ -359,12 +365,12 @@ impl Checks<'_> {
             if !stuck.is_empty() {
                 let text = match has_brokers {
                     true => format!(
-                        "too few new brokers serve, or in too few racks, for {}",
+                        "not enough new brokers or racks online for partitions {}",
                         named(stuck)
                     ),
-                    false => format!("no broker of {} serves", way.to),
+                    false => format!("no {} broker is online", way.to),
                 };
-                self.hold(step, text + ": --step nodes adds them");
+                self.hold(step, text + "; add brokers with --step nodes");
             }
         }
         let old = state.of_kind(way.to.other()).map(|node| node.disks.bytes);
@@ -376,7 +382,7 @@ impl Checks<'_> {
         let free = new.try_fold(0, |sum: u64, free| Some(sum.saturating_add(free?)));
         if let Some(free) = free.filter(|free| has_brokers && *free < bytes) {
             let text = format!(
-                "{} are to move, and the new brokers have {} free",
+                "{} must be reassigned, but the new brokers have {} free",
                 size(bytes),
                 size(free)
             );
@@ -390,7 +396,7 @@ impl Checks<'_> {
                 .filter(|free| *free < old.disks.bytes)
             {
                 let (id, bytes, free) = (way.twin(old.id), size(old.disks.bytes), size(free));
-                let text = format!("node {id} is to get {bytes}, and has {free} free: add disks");
+                let text = format!("node {id} needs {bytes} but has {free} free: add disks");
                 self.stop(&[Trial, Replicas], text);
             }
         }
@@ -443,11 +449,11 @@ fn listeners_of(node: &Node) -> BTreeSet<String> {
         .map(|it| it.listener);
     let names = names.filter(|name| !of_controllers.split(',').any(|it| it.trim() == name));
     let mut all: BTreeSet<_> = names
-        .map(|it| format!("the listener {it} with {}", protocol(&it)))
+        .map(|it| format!("listener {it} with {}", protocol(&it)))
         .collect();
     if all.iter().any(|it| it.contains(" with SASL_")) {
         let mechanisms = node.list("sasl.enabled.mechanisms").into_iter();
-        all.extend(mechanisms.map(|it| format!("the mechanism {it}")));
+        all.extend(mechanisms.map(|it| format!("SASL mechanism {it}")));
     }
     all.extend(
         node.setting("authorizer.class.name")
@@ -463,7 +469,7 @@ fn review(node: &Node, state: &State, way: &Way) -> (Vec<String>, Vec<String>) {
     let mut given = Given::default();
     for (key, value) in &settings {
         if let Some(value) = value {
-            given.set(key, value.as_str(), Origin::Flag("the node's settings"));
+            given.set(key, value.as_str(), Origin::Flag("the node's configuration"));
         }
     }
     let (review, secrets) = (given.review(), files::secrets(&settings));
@@ -483,18 +489,19 @@ fn review(node: &Node, state: &State, way: &Way) -> (Vec<String>, Vec<String>) {
     }
     if node.setting("transaction.two.phase.commit.enable") == Some("true") {
         refused.push(
-            "transaction.two.phase.commit.enable is set, and Gracchus has no two-phase commit".to_owned(),
+            "transaction.two.phase.commit.enable is set, but Gracchus does not support two-phase commit"
+                .to_owned(),
         );
     }
     let mut idle = review.idle;
     let unknown = node.file.keys().filter(|key| named_broker_key(key).is_none());
     idle.extend(unknown.cloned());
     if !idle.is_empty() {
-        notes.push(format!("without effect in Gracchus: {}", idle.join(", ")));
+        notes.push(format!("ignored by Gracchus: {}", idle.join(", ")));
     }
     if !secrets.is_empty() {
         notes.push(format!(
-            "secrets that have to be copied by hand: {}",
+            "secrets to copy manually: {}",
             secrets.join(", ")
         ));
     }

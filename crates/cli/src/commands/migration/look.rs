@@ -40,8 +40,8 @@ impl Cluster {
         let quorum = client.describe_quorum().await;
         anyhow::ensure!(
             !matches!(quorum, Err(ClientError::UnsupportedApi { .. })),
-            "this cluster has no KRaft quorum to join: `gracchus import zookeeper` takes over one that runs on ZooKeeper, \
-             and `gracchus mirror` copies from any"
+            "this cluster has no KRaft quorum to join: use `gracchus import zookeeper` for a ZooKeeper \
+             cluster, or `gracchus mirror` for any cluster"
         );
         let mut state = State {
             cluster_id: client.describe_cluster().await?.id,
@@ -51,7 +51,7 @@ impl Cluster {
             shared: Settings::new(),
             levels: client.describe_features(None).await?.finalized,
             quorum: quorum
-                .context("the brokers that were asked do not reach the quorum; name others with -b")?,
+                .context("the brokers cannot reach the controller quorum; specify other brokers with -b")?,
         };
         let releases = client.describe_releases().await?;
         let own = releases.into_iter().flat_map(|it| it.levels);
@@ -199,7 +199,7 @@ pub(super) async fn entries_of(
     let described = client.describe_configs(std::slice::from_ref(of), ConfigDetail::Synonyms);
     let outcome = described.await?.pop().map_or(Ok(Vec::new()), |(_, it)| it);
     outcome.map_err(|error| ClientError::Broker {
-        what: format!("the settings of {of}").into(),
+        what: format!("describing the configuration of {of}").into(),
         error,
     })
 }
@@ -237,7 +237,8 @@ async fn topic_settings(
             {
                 continue;
             }
-            let entries = entries.with_context(|| format!("the settings of topic {name}"))?;
+            let entries =
+                entries.with_context(|| format!("cannot describe the configuration of topic {name}"))?;
             settings.insert(name, layer(&entries, ConfigSource::Topic));
         }
     }

@@ -41,18 +41,18 @@ const MOMENT: Duration = Duration::from_secs(10);
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum MoveCommand {
-    /// Replace the nodes of a cluster of Apache Kafka 4.3 or 4.4 by Gracchus, while it serves
+    /// Replace the nodes of an Apache Kafka 4.3 or 4.4 cluster with Gracchus, without downtime
     ///
-    /// Shows the plan and where the move stands, and changes nothing without --step. A step may be interrupted and run
-    /// again. docs/migration/moving-from-kafka.md has the details.
+    /// Without --step, shows the plan and the migration's progress and changes nothing. A step can be
+    /// interrupted and run again. See docs/migration/moving-from-kafka.md.
     FromKafka(FromKafkaArgs),
-    /// The same the other way; goes back from any step of from-kafka
+    /// Replace Gracchus nodes with Apache Kafka; rolls back from any step of from-kafka
     ToKafka(MoveArgs),
 }
 
 #[derive(Debug, Args)]
 pub(crate) struct FromKafkaArgs {
-    /// Go back, as `gracchus move to-kafka` does
+    /// Roll back; same as `gracchus move to-kafka`
     #[arg(long)]
     back: bool,
     #[command(flatten)]
@@ -62,41 +62,44 @@ pub(crate) struct FromKafkaArgs {
 #[derive(Debug, Args)]
 #[command(mut_arg("bootstrap_server", |arg| arg.visible_alias("bootstrap")))]
 pub(crate) struct MoveArgs {
-    /// The steps to carry out, separated by commas
+    /// Comma-separated steps to run
     #[arg(long, value_enum, value_delimiter = ',')]
     step: Vec<Step>,
-    /// Let voters change that controller.quorum.voters fixes (kraft.version 1); it cannot be undone
+    /// Upgrade a static quorum (controller.quorum.voters) to a dynamic one (kraft.version=1); cannot be
+    /// undone
     #[arg(long, requires = "step")]
     dynamic_quorum: bool,
-    /// The machine of the node that replaces node ID; may be given several times [default: the same machine]
+    /// Host of the node that replaces node ID; repeatable [default: the same host]
     #[arg(long, value_name = "ID=HOST", value_parser = id_and_host)]
     host: Vec<(i32, String)>,
-    /// How far the id of a new node is from that of the one it replaces; the same in each run, and on the way back
+    /// Offset between an old node's id and its replacement's; use the same value in every run and for a
+    /// rollback
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(i32).range(1..))]
     id_offset: i32,
-    /// How far above Apache Kafka's ports those of Gracchus are, where both share a machine
+    /// Offset of Gracchus ports above Apache Kafka's when both share a host
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u16).range(1..))]
     port_offset: u16,
-    /// Where the settings of new nodes are written
-    #[arg(long, value_name = "FOLDER", default_value = "gracchus-move")]
+    /// Directory for the new nodes' configuration files
+    #[arg(long, value_name = "DIR", default_value = "gracchus-move")]
     out: PathBuf,
-    /// How many partitions move at one time
-    #[arg(long, value_name = "N", default_value_t = 10, value_parser = clap::value_parser!(u16).range(1..))]
+    /// Maximum number of partitions reassigned concurrently
+    #[arg(long = "max-concurrent", alias = "at-once", value_name = "N", default_value_t = 10)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..))]
     at_once: u16,
-    /// How many bytes a second each new broker copies; 0 sets no throttle
+    /// Replication throttle per new broker, in bytes per second; 0 disables it
     #[arg(long, value_name = "BYTES", default_value_t = 50 << 20, value_parser = clap::value_parser!(i64).range(0..))]
     throttle: i64,
-    /// After replicas have moved, read all copies and compare them
+    /// Read and compare all replicas after reassigning them
     #[arg(long, requires = "step")]
     verify: bool,
-    /// An old node that will not run again; may be given several times
+    /// Id of an old node that is permanently lost; repeatable
     #[arg(long, value_name = "ID")]
     lost: Vec<i32>,
-    /// How long to wait for nodes to be started or stopped, and for what stands still
+    /// Time to wait for nodes to be started or stopped, or for a stalled step
     #[arg(long, value_name = "SECONDS", default_value_t = 600)]
     wait: u32,
-    /// A file of client settings for the controllers' listener, where controllers are nodes of their own [default: those
-    /// for the brokers]
+    /// Client configuration file for the controller listener of dedicated controllers [default: the
+    /// configuration used for the brokers]
     #[arg(long, value_name = "FILE")]
     controller_config: Option<PathBuf>,
     #[command(flatten)]
@@ -189,14 +192,14 @@ impl Run {
         state.levels.insert(kraft.to_owned(), 1);
         let findings = checks::findings(&state, &self.way);
         if let Some(it) = findings.iter().find(|it| it.stops.contains(&Step::Check)) {
-            bail!("the quorum is left as it is: {}", output::harmless(&it.text));
+            bail!("the quorum was not changed: {}", output::harmless(&it.text));
         }
         super::quorum::let_change(&self.cluster.client).await?;
         // Brokers hear of it a moment later.
         let mut patience = self.patience();
         while self.look().await?.level(kraft) == 0 {
             patience
-                .wait("the brokers do not know of kraft.version 1")
+                .wait("kraft.version=1 has not reached the brokers yet")
                 .await?;
         }
         Ok(())
@@ -232,7 +235,7 @@ impl Run {
             self.until_stopped(super::verify::all(&self.cluster.client, args.cluster.output))
                 .await?;
         }
-        self.say(&format!("step {step} is done"));
+        self.say(&format!("step {step} completed"));
         Ok(())
     }
 
@@ -258,7 +261,7 @@ impl Run {
             let may_pass = obstacles.iter().all(|(_, may_pass)| *may_pass);
             if !may_pass || patience.began.elapsed() >= self.wait.clamp(MOMENT, PASSING) {
                 let all = output::joined(obstacles.iter().map(|(text, _)| text), "\n  ");
-                bail!("in the way of step {step}:\n  {all}");
+                bail!("step {step} is blocked:\n  {all}");
             }
             patience.pause(&format!("waiting: {first}")).await?;
             state = self.look().await?;
@@ -273,7 +276,7 @@ impl Run {
                 Err(error)
                     if is_passing(&error) && patience.began.elapsed() < self.wait.clamp(MOMENT, PASSING) =>
                 {
-                    patience.pause(&format!("{error:#}; trying again")).await?;
+                    patience.pause(&format!("{error:#}; retrying")).await?;
                 }
                 looked => return looked,
             }
@@ -318,7 +321,7 @@ impl Patience<'_> {
         let reason = output::harmless(reason);
         ensure!(
             self.began.elapsed() < most,
-            "after {} s: {reason}",
+            "timed out after {} s: {reason}",
             most.as_secs()
         );
         Ok(())
@@ -334,7 +337,7 @@ impl Patience<'_> {
     async fn wait_for_people(&mut self, what: &str) -> anyhow::Result<()> {
         if self.began.elapsed() >= self.run.wait {
             self.run.say(&format!(
-                "not waiting any longer for {what}: run this step again afterwards"
+                "timed out waiting for {what}; run this step again afterwards"
             ));
             return Err(Exit(LEFT_TO_SEE_TO).into());
         }

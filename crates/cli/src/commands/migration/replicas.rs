@@ -61,7 +61,7 @@ pub(super) async fn go(run: &Run, state: State, goal: Option<Goal>) -> anyhow::R
     let is_cut_short = outcome.is_err() || goal.is_none();
     match moving.end(is_cut_short).await {
         Err(error) if outcome.is_err() => {
-            eprintln!("throttles may be left, which any --step removes: {error}")
+            eprintln!("cannot remove the throttles (any --step removes them): {error}")
         }
         ended => ended?,
     }
@@ -84,7 +84,7 @@ impl Moving<'_> {
                 Ok(0) => return Ok(()),
                 Ok(due) => watch.see(self, due).await?,
                 Err(error) if error.is_retriable() && watch.moved.elapsed() < run.wait.max(PASSING) => {
-                    run.say(&format!("{error}; trying again"));
+                    run.say(&format!("{error}; retrying"));
                 }
                 Err(error) => return Err(error.into()),
             }
@@ -165,7 +165,7 @@ impl Moving<'_> {
         {
             match outcome {
                 Err(error) if error.is_denial() => {
-                    let what = format!("moving {partition}").into();
+                    let what = format!("reassigning {partition}").into();
                     return Err(ClientError::Broker { what, error });
                 }
                 // It stays among those that were asked for, and so has its next turn after the others.
@@ -191,7 +191,7 @@ impl Moving<'_> {
                 .collect();
             if !cancelled.is_empty() {
                 self.run
-                    .say(&format!("cancelled the move of {} to {to}", named(cancelled)));
+                    .say(&format!("cancelled the reassignment of {} to {to}", named(cancelled)));
             }
         }
         Ok(())
@@ -292,7 +292,7 @@ impl Watch {
         }
         let left: u64 = moves.values().map(|it| it.bytes.saturating_sub(it.copied)).sum();
         let (due, now) = (counted(due, "partition"), moves.len());
-        let mut line = format!("{due} to go; {now} on their way, with {} to copy", size(left));
+        let mut line = format!("{due} remaining; {now} being reassigned, {} left to replicate", size(left));
         line.extend(obstacle.as_ref().map(|it| format!("; {it}")));
         run.say(&line);
         if self.moved.elapsed() < run.wait.max(PASSING) {
@@ -300,7 +300,7 @@ impl Watch {
         }
         let waited = self.moved.elapsed().as_secs();
         let reason = obstacle.or(moving.refusal.clone());
-        let reason = reason.unwrap_or(format!("`{}` says what is in the way", run.way.command()));
-        bail!("nothing has moved for {waited} s: {reason}")
+        let reason = reason.unwrap_or(format!("run `{}` to see what is blocking", run.way.command()));
+        bail!("no reassignment progress for {waited} s: {reason}")
     }
 }

@@ -26,14 +26,14 @@ pub(super) fn left(step: Step, state: &State, way: &Way) -> Option<String> {
         Step::Check | Step::All => None,
         Step::Nodes => {
             let old = files::unreplaced(state, way).into_iter();
-            let pairs = old.map(|it| format!("{} for {}", way.twin(it.id), it.id));
+            let pairs = old.map(|it| format!("{} (replaces {})", way.twin(it.id), it.id));
             Some(format!("add node {}", listed(pairs.collect())?))
         }
-        Step::Trial => Some(format!("move one replica of {}", due(Goal::One)?)),
+        Step::Trial => Some(format!("reassign one replica each of {}", due(Goal::One)?)),
         Step::Replicas => {
             let old = state.of_kind(way.to.other()).map(|node| node.disks.bytes);
             Some(format!(
-                "move {}, {} in all",
+                "reassign {}, {} in total",
                 due(Goal::All)?,
                 size(old.fold(0, u64::saturating_add))
             ))
@@ -90,7 +90,7 @@ pub(super) fn report(state: &State, way: &Way, findings: &[Finding]) -> (String,
     let lefts = Step::EACH.map(|step| match step {
         Step::Check => (
             step,
-            (stopping > 0).then(|| format!("see to {}", counted(stopping, "obstacle"))),
+            (stopping > 0).then(|| format!("resolve {}", counted(stopping, "blocker"))),
         ),
         _ => (step, left(step, state, way)),
     });
@@ -110,7 +110,7 @@ pub(super) fn report(state: &State, way: &Way, findings: &[Finding]) -> (String,
     let (notes, obstacles): (Vec<&Finding>, Vec<&Finding>) =
         told(findings, next).partition(|it| it.stops.is_empty());
     let mut page = format!(
-        "cluster {}, on its way to {}\n\n",
+        "cluster {}, migrating to {}\n\n",
         output::harmless(&state.cluster_id),
         way.to
     );
@@ -118,8 +118,8 @@ pub(super) fn report(state: &State, way: &Way, findings: &[Finding]) -> (String,
         &["node", "runs", "roles", "rack", "address", "state", "replicas"],
         &nodes,
     );
-    page += &format!("\n{}\n", output::table_of(&["step", "state", "left"], &steps));
-    for (word, all) in [("in the way", &obstacles), ("note", &notes)] {
+    page += &format!("\n{}\n", output::table_of(&["step", "state", "left as remaining"], &steps));
+    for (word, all) in [("blocker", &obstacles), ("note", &notes)] {
         page.extend(
             all.iter()
                 .map(|it| format!("{word}: {}\n", output::harmless(&it.text))),
@@ -129,11 +129,11 @@ pub(super) fn report(state: &State, way: &Way, findings: &[Finding]) -> (String,
     page += &match (next, way.to) {
         (Some(step), _) => format!("next: {} --step {step}\n", way.command()),
         (None, Kind::Kafka) => {
-            format!("all nodes run Apache Kafka; clients take bootstrap.servers={servers}\n")
+            format!("all nodes run Apache Kafka; configure clients with bootstrap.servers={servers}\n")
         }
         (None, Kind::Gracchus) => format!(
-            "all nodes run Gracchus; clients take bootstrap.servers={servers}\n`gracchus move to-kafka` goes back, until \
-             `gracchus upgrade finalize` is run\n"
+            "all nodes run Gracchus; configure clients with bootstrap.servers={servers}\n`gracchus move \
+             to-kafka` can roll back until you run `gracchus upgrade finalize`\n"
         ),
     };
     let texts = |all: &[&Finding]| all.iter().map(|it| it.text.clone()).collect::<Vec<_>>();

@@ -41,19 +41,19 @@ impl fmt::Display for Kind {
 /// The steps of a move, in their order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(super) enum Step {
-    /// Look for what is in the way
+    /// Run the preflight checks
     Check,
-    /// Write the settings of the new nodes, and wait until they run
+    /// Write the new nodes' configuration files and wait for the nodes to start
     Nodes,
-    /// Move one replica of each partition that has several
+    /// Reassign one replica of each partition that has more than one
     Trial,
-    /// Move all replicas
+    /// Reassign all replicas
     Replicas,
-    /// Have the new controllers vote in place of the old ones
+    /// Replace the old quorum voters with the new controllers
     Voters,
-    /// Say which nodes may be stopped, wait for that, and unregister them
+    /// List the nodes to stop, wait for them to stop, and unregister them
     Retire,
-    /// Each of them in turn
+    /// Run all steps in order
     All,
 }
 

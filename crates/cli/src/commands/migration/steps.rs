@@ -33,7 +33,8 @@ pub(super) async fn add_nodes(run: &Run, mut state: State, folder: &Path) -> any
         let id = way.twin(old.id);
         if !old.is_running {
             run.say(&format!(
-                "node {} does not tell its settings: start a node {id} like the others",
+                "cannot read the configuration of node {}: start node {id} configured like the other new \
+                 nodes",
                 old.id
             ));
             continue;
@@ -41,16 +42,16 @@ pub(super) async fn add_nodes(run: &Run, mut state: State, folder: &Path) -> any
         let settings = files::derived(old, &state, way);
         let file = folder.join(format!("{id}.properties"));
         let is_new = write_once(&file, &files::text(old.id, &settings));
-        let is_new = is_new.with_context(|| format!("{} cannot be written", file.display()))?;
+        let is_new = is_new.with_context(|| format!("cannot write {}", file.display()))?;
         let host = way.hosts.get(&old.id).cloned();
-        let host = host.unwrap_or(format!("the machine of node {}", old.id));
+        let host = host.unwrap_or(format!("the host of node {}", old.id));
         let kept = if is_new {
             ""
         } else {
-            ", which was there and is kept,"
+            " (existing file, not overwritten)"
         };
         let mut text = format!(
-            "node {id} replaces {}. Take {}{kept} to {host}",
+            "node {id} replaces node {}. Copy {}{kept} to {host}",
             old.id,
             file.display()
         );
@@ -68,8 +69,8 @@ pub(super) async fn add_nodes(run: &Run, mut state: State, folder: &Path) -> any
     if way.to == Kind::Kafka && !files::unreplaced(&state, way).is_empty() {
         let controllers = files::controllers(&state, way);
         run.say(&format!(
-            "a former node may be started instead, from its own file with {BOOTSTRAP_SERVERS}={controllers} in place of \
-             controller.quorum.voters"
+            "alternatively, restart a former node from its own file, with {BOOTSTRAP_SERVERS}={controllers} \
+             in place of controller.quorum.voters"
         ));
     }
     let mut patience = run.patience();
@@ -82,7 +83,7 @@ pub(super) async fn add_nodes(run: &Run, mut state: State, folder: &Path) -> any
             return Ok(());
         }
         patience
-            .wait_for_people(&format!("node {} to run", named(lacking)))
+            .wait_for_people(&format!("node {} to start", named(lacking)))
             .await?;
         state = run.look().await?;
     }
@@ -140,11 +141,11 @@ pub(super) async fn move_voters(run: &Run, mut state: State) -> anyhow::Result<(
                 Err(error) if may_pass(&error) => patience.wait(&error.to_string()).await?,
                 Err(error) => return Err(error.into()),
             }
-            patience.check("the voters keep changing")?;
+            patience.check("the voter set keeps changing")?;
         } else {
             patience
                 .wait(&format!(
-                    "node {} does not follow the quorum's leader",
+                    "node {} is not fetching from the quorum leader",
                     named(astray)
                 ))
                 .await?;
@@ -174,15 +175,15 @@ async fn change_voters(run: &Run, state: &State, change: Change) -> Result<(), C
                 .and_then(|node| node.controller.as_deref()?.parse().ok());
             let Some((heard, endpoint)): Option<(_, VoterEndpoint)> = state.following(id).zip(endpoint)
             else {
-                let reason = format!("controller {id} does not follow the metadata log");
+                let reason = format!("controller {id} is not fetching the metadata log");
                 return Err(ClientError::Unreachable(reason.into()));
             };
             client.add_raft_voter(id, heard.directory_id, &[endpoint]).await?;
-            run.say(&format!("controller {id} votes"));
+            run.say(&format!("added controller {id} as a voter"));
         }
         Change::Remove(id) => {
             client.remove_voter(id).await?;
-            run.say(&format!("controller {id} votes no more"));
+            run.say(&format!("removed controller {id} from the voters"));
         }
     }
     Ok(())
@@ -208,7 +209,7 @@ pub(super) async fn empty_brokers(run: &Run, state: State) -> anyhow::Result<()>
         }
     }
     if is_new {
-        run.say("the old brokers are cordoned: they get no replicas of new topics");
+        run.say("cordoned the old brokers: replicas of new topics will not be placed on them");
         tokio::time::sleep(HEARTBEATS).await;
     }
     replicas::go(run, run.look().await?, Some(Goal::All)).await
@@ -225,9 +226,9 @@ pub(super) async fn retire(run: &Run) -> anyhow::Result<()> {
             .values()
             .any(|it| placing::is_due(it, &state, way, Goal::All))
         {
-            run.say("topics that were made meanwhile are moved; stop no node until that is done");
+            run.say("reassigning topics created in the meantime; do not stop any node until this completes");
             replicas::go(run, state, Some(Goal::All)).await?;
-            patience.check("new topics keep coming to the old brokers")?;
+            patience.check("new topics keep being created on the old brokers")?;
             is_told = false;
             continue;
         }
@@ -237,7 +238,7 @@ pub(super) async fn retire(run: &Run) -> anyhow::Result<()> {
         if let Some(node) = retiring.iter().find(|node| !node.disks.partitions.is_empty()) {
             let (id, held) = (node.id, named(&node.disks.partitions));
             let text = format!(
-                "node {id} still has {held} on its disks; a move needs the right to describe all topics"
+                "node {id} still has {held} on disk; the migration needs Describe on all topics"
             );
             patience.wait(&text).await?;
             continue;
@@ -255,9 +256,10 @@ pub(super) async fn retire(run: &Run) -> anyhow::Result<()> {
         if !std::mem::replace(&mut is_told, true) {
             let servers = state.bootstrap_servers(way);
             run.say(&format!(
-                "give all clients bootstrap.servers={servers}, or point their names at these brokers"
+                "configure all clients with bootstrap.servers={servers}, or point their DNS names at these \
+                 brokers"
             ));
-            run.say(&format!("then these nodes may be stopped: {ids}"));
+            run.say(&format!("then stop the old nodes (ids {ids})"));
         }
         patience.wait_for_people(&format!("node {ids} to stop")).await?;
     }
@@ -273,7 +275,7 @@ async fn forget(run: &Run, node: &Node) -> Result<(), ClientError> {
         Err(error)
             if node.controller.is_some() && error.code() != Some(ErrorCode::ControllerIdNotRegistered) =>
         {
-            still = format!(", but stays among the controllers that the cluster knows ({error})");
+            still = format!(", but remains registered as a controller ({error})");
         }
         _ => {}
     }
@@ -283,6 +285,6 @@ async fn forget(run: &Run, node: &Node) -> Result<(), ClientError> {
             _ => {}
         }
     }
-    run.say(&format!("node {id} has left{still}"));
+    run.say(&format!("node {id} retired{still}"));
     Ok(())
 }

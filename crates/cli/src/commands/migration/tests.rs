@@ -169,7 +169,7 @@ fn replicas_go_one_at_a_time_the_leader_last_and_come_back_to_where_they_were() 
 fn a_partition_keeps_its_racks_or_does_not_move() {
     let mut state = cluster(&[1, 2, 3, 1001, 1004, 1007], &[&[1, 2, 3]]);
     let way = way(Kind::Gracchus);
-    assert!(stopping(&state, &way, Step::Replicas).contains("too few racks, for t-0"));
+    assert!(stopping(&state, &way, Step::Replicas).contains("racks online for partitions t-0"));
     assert_eq!(stopping(&state, &way, Step::Trial), "");
     assert_eq!(move_all(&mut state, Kind::Gracchus, Goal::All), [[1001, 2, 3]]);
 }
@@ -207,7 +207,7 @@ fn no_list_names_a_cordoned_broker() {
         move_all(&mut state, Kind::Gracchus, Goal::All),
         [[1001, 1002, 1003]]
     );
-    assert!(stopping(&state, &way(Kind::Kafka), Step::Replicas).contains("too few"));
+    assert!(stopping(&state, &way(Kind::Kafka), Step::Replicas).contains("not enough"));
     of(&mut state, 1).set = settings("gracchus.move.cordon=? cordoned.log.dirs=*");
     assert_eq!(stopping(&state, &way(Kind::Kafka), Step::Replicas), "");
 }
@@ -249,7 +249,7 @@ fn a_node_that_is_down_stops_the_way_there_and_not_the_way_back() {
     stop(&mut state, 1003, &there);
     let said = stopping(&state, &there, Step::Replicas);
     assert!(
-        said.contains("node 1003 does not run") && said.contains("t-0 are under-replicated"),
+        said.contains("node 1003 is offline") && said.contains("under-replicated partitions t-0"),
         "{said}"
     );
     assert_eq!(stopping(&state, &back, Step::Replicas), "");
@@ -283,7 +283,7 @@ fn what_gracchus_lacks_stops_every_step() {
             "principal.builder.class=com.example.Own ssl.key.password=?",
             "principal.builder.class",
         ),
-        ("controller.quorum.auto.join.enable=true", "would vote again"),
+        ("controller.quorum.auto.join.enable=true", "would rejoin the quorum"),
     ] {
         let said = said(&|state| of(state, 2).file.extend(settings(line)));
         assert!(said.contains(word), "{line}: {said}");
@@ -295,17 +295,17 @@ fn what_gracchus_lacks_stops_every_step() {
                 .insert("t".into(), settings("remote.storage.enable=true")),
         )
     };
-    assert!(said(&tiered).contains("no tiered storage"));
+    assert!(said(&tiered).contains("tiered storage is not supported"));
     for (feature, level, word) in [
         ("kraft.version", 0, "--dynamic-quorum"),
         ("metadata.version", 20, "3.8-IV0"),
-        ("metadata.version", 99, "serves up to"),
-        ("future.version", 1, "serves up to 0"),
+        ("metadata.version", 99, "supports up to"),
+        ("future.version", 1, "supports up to 0"),
     ] {
         let said = said(&|state| state.levels.extend([(feature.to_owned(), level)]));
         assert!(said.contains(word), "{feature}: {said}");
     }
-    assert!(said(&|state| of(state, 1).newest_level = Some(29)).contains("before 4.3"));
+    assert!(said(&|state| of(state, 1).newest_level = Some(29)).contains("older than 4.3"));
 }
 
 #[test]
@@ -317,7 +317,7 @@ fn a_secured_node_passes_without_its_secrets_and_a_new_one_has_to_be_as_secure()
          ssl.keystore.password=? listener.name.plaintext.plain.sasl.jaas.config=?",
     ));
     assert_eq!(stopping(&state, &there, Step::Nodes), "");
-    assert!(stopping(&state, &there, Step::Trial).contains("the listener PLAINTEXT with SASL_SSL"));
+    assert!(stopping(&state, &there, Step::Trial).contains("listener PLAINTEXT with SASL_SSL"));
     let text = files::text(1, &files::derived(&state.nodes[&1], &state, &there));
     assert!(
         text.ends_with("jaas.config=\n#ssl.keystore.password=\n"),
@@ -391,11 +391,11 @@ fn the_plan_names_the_next_step_and_no_step_is_skipped() {
     assert_eq!(next(&state), "replicas");
     assert_eq!(
         stopping(&state, &way, Step::Voters),
-        "--step replicas comes first"
+        "run --step replicas first"
     );
     move_all(&mut state, Kind::Gracchus, Goal::All);
     assert_eq!(next(&state), "voters");
-    assert_eq!(stopping(&state, &way, Step::Retire), "--step voters comes first");
+    assert_eq!(stopping(&state, &way, Step::Retire), "run --step voters first");
     change_all(&mut state, Kind::Gracchus, &[1001]);
     assert_eq!(next(&state), "retire");
     state.nodes.retain(|id, _| *id > 1000);
@@ -412,13 +412,13 @@ fn what_would_go_wrong_half_way_stops_a_step_before_it_begins() {
     for (id, free) in [(1001, 9), (1002, 99), (1003, 99)] {
         of(&mut state, id).disks.free = Some(free);
     }
-    assert!(stopping(&state, &there, Step::Trial).starts_with("node 1001 is to get"));
+    assert!(stopping(&state, &there, Step::Trial).starts_with("node 1001 needs"));
     state
         .topics
         .insert("t".into(), settings("durability=fsync mirror.source="));
     let said = stopping(&state, &back, Step::Nodes);
     assert!(
-        said.contains("t has durability") && !said.contains("mirror"),
+        said.contains("t sets durability") && !said.contains("mirror"),
         "{said}"
     );
     of(&mut state, 1001).file = settings("zookeeper.connect=z");

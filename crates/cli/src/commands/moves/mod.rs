@@ -35,20 +35,21 @@ use wish::Wish;
 const HEARSAY: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(200);
 
-const GOES_ON: &str = "the moves go on in the cluster: `gracchus partition moves --wait` follows them, `gracchus \
-    partition move TOPIC --cancel` ends those of a topic";
+const GOES_ON: &str =
+    "the reassignments continue in the cluster: follow them with `gracchus partition moves --wait`, or \
+     cancel a topic's with `gracchus partition move TOPIC --cancel`";
 
 #[derive(Debug, Args)]
 pub(crate) struct MoveArgs {
     #[command(flatten)]
     wish: Wish,
-    /// Only show what would move; with `-o json`, as a file for --plan
+    /// Only show the planned reassignments; with `-o json`, as a file for --plan
     #[arg(long)]
     dry_run: bool,
-    /// End the moves that these partitions are in: they stay where they were
+    /// Cancel the reassignments of these partitions and keep their original replicas
     #[arg(long, conflicts_with = "where")]
     cancel: bool,
-    /// Return once the moves have begun
+    /// Return as soon as the reassignments have started
     #[arg(long, conflicts_with_all = ["dry_run", "cancel"])]
     no_wait: bool,
     #[command(flatten)]
@@ -57,7 +58,7 @@ pub(crate) struct MoveArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct MovesArgs {
-    /// Follow them until none is left
+    /// Wait until all reassignments complete
     #[arg(short, long)]
     wait: bool,
     #[command(flatten)]
@@ -67,7 +68,7 @@ pub(crate) struct MovesArgs {
 pub(crate) async fn run_move(args: MoveArgs) -> anyhow::Result<()> {
     if !args.cancel && !args.wish.has_target() {
         let text =
-            "say where to: --to, --replication-factor, --min-replication-factor or --log-dir; or --cancel";
+            "one of --to, --replication-factor, --min-replication-factor, --log-dir or --cancel is required";
         return Err(Usage(text.to_owned()).into());
     }
     let (client, format) = (args.cluster.connect.client().await?, args.cluster.output);
@@ -83,15 +84,15 @@ pub(crate) async fn run_move(args: MoveArgs) -> anyhow::Result<()> {
     let names: Vec<String> = changes.replicas.keys().map(ToString::to_string).collect();
     let count = counted(names.len(), "partition");
     if args.no_wait {
-        let sentence = format!("began to move {count}; `gracchus partition moves` shows how far they are");
+        let sentence = format!("started reassigning {count}; see `gracchus partition moves` for progress");
         return output::done(format, &sentence, &json!({ "moving": names }));
     }
     // Also those that an earlier call has sent on the same way.
     let bytes = until_signal(arrive(&client, &plan, format), GOES_ON).await?;
     let sentence = match (names.is_empty(), bytes) {
-        (true, _) => "all are where they are to be".to_owned(),
-        (false, 0) => format!("moved {count}"),
-        (false, _) => format!("moved {count}, {}", size(bytes)),
+        (true, _) => "all partitions have the requested assignment".to_owned(),
+        (false, 0) => format!("reassigned {count}"),
+        (false, _) => format!("reassigned {count}, {}", size(bytes)),
     };
     output::done(format, &sentence, &json!({ "moved": names }))
 }
@@ -124,7 +125,7 @@ fn show(format: Format, current: &Assignment, changes: &Plan) -> anyhow::Result<
     if !rows.is_empty() {
         output::text(&output::table(&["PARTITION", "FROM", "TO"], rows))?;
     }
-    output::line(&format!("{count} would move; nothing was changed"))
+    output::line(&format!("dry run: {count} would be reassigned"))
 }
 
 async fn begin(client: &Client, current: &Assignment, changes: &Plan) -> anyhow::Result<()> {
@@ -142,7 +143,7 @@ async fn begin(client: &Client, current: &Assignment, changes: &Plan) -> anyhow:
     while let Some(((broker, partition), path)) = pending.first_key_value() {
         anyhow::ensure!(
             Instant::now() < deadline,
-            "broker {broker} has no copy of {partition} yet that could go to {path}; run this again once it has"
+            "broker {broker} has no replica of {partition} yet to move to {path}; retry once it has one"
         );
         tokio::time::sleep(PAUSE).await;
         send_to_dirs(client, &mut pending).await?;
@@ -172,7 +173,7 @@ async fn reassign(
     }
     anyhow::ensure!(
         lines.is_empty(),
-        "refused for {} of {}:\n  {}",
+        "reassignment rejected for {} of {}:\n  {}",
         lines.len(),
         counted(outcomes.len(), "partition"),
         lines.join("\n  ")
@@ -188,7 +189,7 @@ async fn arrive(client: &Client, plan: &Plan, format: Format) -> anyhow::Result<
     while let Some(astray) = astray(client, plan).await? {
         anyhow::ensure!(
             Instant::now() < deadline,
-            "{astray}: its move was cancelled or replaced, or has failed; the brokers' logs say which"
+            "{astray}: the reassignment was cancelled, replaced or failed; check the broker logs"
         );
         tokio::time::sleep(PAUSE).await;
         // A broker that did not answer may have had a copy under way.
@@ -207,7 +208,7 @@ async fn astray(client: &Client, plan: &Plan) -> anyhow::Result<Option<String>> 
     for (partition, replicas) in &plan.replicas {
         if let Some(state) = found.get(partition).filter(|it| it.replicas != *replicas) {
             let (is, wanted) = (ids(&state.replicas), ids(replicas));
-            return Ok(Some(format!("{partition} is on {is}, not on {wanted}")));
+            return Ok(Some(format!("{partition} has replicas {is}, expected {wanted}")));
         }
     }
     let disks = disks_of(client, plan).await?;
@@ -216,7 +217,7 @@ async fn astray(client: &Client, plan: &Plan) -> anyhow::Result<Option<String>> 
             .current(*broker, partition)
             .is_some_and(|(dir, _)| dir.path == *path);
         if !is_there && found.contains_key(partition) {
-            return Ok(Some(format!("{partition} is not in {path} of broker {broker}")));
+            return Ok(Some(format!("{partition} is not in {path} on broker {broker}")));
         }
     }
     Ok(None)
@@ -238,9 +239,9 @@ async fn cancel(client: &Client, args: &MoveArgs) -> anyhow::Result<()> {
         reassign(client, &targets).await?;
     }
     let sentence = match (names.is_empty(), args.dry_run) {
-        (true, _) => "none of these partitions moves".to_owned(),
-        (false, true) => format!("would cancel the moves of {}", names.join(", ")),
-        (false, false) => format!("cancelled the moves of {}", names.join(", ")),
+        (true, _) => "none of these partitions is being reassigned".to_owned(),
+        (false, true) => format!("would cancel the reassignment of {}", names.join(", ")),
+        (false, false) => format!("cancelled the reassignment of {}", names.join(", ")),
     };
     let json = json!({ "cancelled": names, "dry_run": args.dry_run });
     output::done(args.cluster.output, &sentence, &json)
@@ -257,10 +258,10 @@ pub(crate) async fn run_moves(args: MovesArgs) -> anyhow::Result<()> {
         false => look(&client, None).await?,
     };
     if moves.is_empty() {
-        return output::done(format, "no partition moves", &json!([]));
+        return output::done(format, "no reassignments in progress", &json!([]));
     }
     let json = views::moves::views(&moves);
-    let columns = ["PARTITION", "FROM", "TO", "COPIED", "OF", "HELD UP BY"];
+    let columns = ["PARTITION", "FROM", "TO", "COPIED", "SIZE", "BLOCKED BY"];
     output::found(
         format,
         &columns,

@@ -31,7 +31,8 @@ impl Plan {
         for item in items(text, "partitions")? {
             let (partition, replicas, dirs) = entry(&item).ok_or_else(|| {
                 Usage(format!(
-                    "`{item}` is no partition; expected topic, partition and replicas, and perhaps log_dirs"
+                    "invalid partition entry `{item}`: expected topic, partition, replicas and optionally \
+                     log_dirs"
                 ))
             })?;
             if dirs.len() != replicas.len() {
@@ -178,7 +179,7 @@ mod tests {
             (r#"{"version":2}"#.to_owned(), "version field value 2"),
             ("{}".to_owned(), "reassignment list cannot be empty"),
             (all(&[one(r#""replicas":[]"#)]), "replica list cannot be empty"),
-            (all(&[one(r#""replicas":["1"]"#)]), "is no partition"),
+            (all(&[one(r#""replicas":["1"]"#)]), "invalid partition entry"),
             (
                 all(&[one(r#""replicas":[1,2,1]"#)]),
                 "t-0 contains multiple entries for 1",

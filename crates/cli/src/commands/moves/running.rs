@@ -19,9 +19,9 @@ const LASTING: Duration = Duration::from_secs(3);
 /// Moves that have not come nearer to their end for so long stand still.
 const STILL: Duration = Duration::from_secs(30);
 
-const SLOW: &str = "the copies gain nothing on their leaders: they are throttled below what is written; see \
-    reassignment.min.bytes.per.second and the *.throttled.* settings in `gracchus config describe`, and the logs of the \
-    brokers that copy";
+const SLOW: &str = "the new replicas are not catching up: the throttle is below the produce rate; check \
+     reassignment.min.bytes.per.second and the *.throttled.* keys in `gracchus config describe`, and the \
+     logs of the target brokers";
 
 /// A line for each throttle that is set on a broker that has a part in these moves.
 pub(super) async fn hints(client: &Client, moves: &Moves) -> Vec<String> {
@@ -34,7 +34,7 @@ pub(super) async fn hints(client: &Client, moves: &Moves) -> Vec<String> {
     let mut lines = Vec::new();
     for (brokers, keys) in [(copying, &BETWEEN_BROKERS[..]), (shifting, &BETWEEN_DIRS[..])] {
         let brokers: Vec<i32> = brokers.intersection(&serving).copied().collect();
-        lines.extend(throttles::hints(client, &brokers, keys, "the moves").await);
+        lines.extend(throttles::hints(client, &brokers, keys, "the reassignments").await);
     }
     lines
 }
@@ -46,7 +46,7 @@ pub(super) async fn wait(
     among: Option<&[TopicPartition]>,
     format: Format,
 ) -> Result<u64, ClientError> {
-    let mut bar = Bar::new(format, "moving", Unit::Bytes);
+    let mut bar = Bar::new(format, "reassigning", Unit::Bytes);
     let mut watch = Watch::new(Instant::now());
     let mut pause = FIRST_PAUSE;
     let mut hints_at = Some(Instant::now() + LASTING);
@@ -61,10 +61,10 @@ pub(super) async fn wait(
                 for line in lines {
                     bar.say(&line);
                 }
-                bar.note(&format!("{} to go", counted(moves.len(), "partition")));
+                bar.note(&format!("{} remaining", counted(moves.len(), "partition")));
                 bar.set(watch.total().saturating_sub(left(&moves)), watch.total());
             }
-            Err(error) if error.is_retriable() => bar.say(&format!("{error}; trying again")),
+            Err(error) if error.is_retriable() => bar.say(&format!("{error}; retrying")),
             Err(error) => return Err(error),
         }
         tokio::time::sleep(pause).await;
@@ -115,8 +115,8 @@ impl Watch {
             let since = self.obstacles.entry((*obstacle).to_owned()).or_insert(Some(now));
             if since.take_if(|since| now - *since >= LASTING).is_some() {
                 lines.push(match waiting.len() {
-                    1 => format!("{} waits: {obstacle}", waiting[0]),
-                    count => format!("{} and {} more wait: {obstacle}", waiting[0], count - 1),
+                    1 => format!("{} is blocked: {obstacle}", waiting[0]),
+                    count => format!("{} and {} more are blocked: {obstacle}", waiting[0], count - 1),
                 });
             }
         }

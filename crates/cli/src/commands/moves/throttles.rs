@@ -27,7 +27,7 @@ pub(crate) async fn hints(client: &Client, brokers: &[i32], keys: &[&str], slowe
     let mut lines = Vec::new();
     for (setting, brokers) in set_on {
         lines.push(format!(
-            "a throttle may slow {slowed}: {setting} on broker {}; `gracchus config unset` removes it",
+            "a throttle may slow {slowed}: {setting} on broker {}; remove it with `gracchus config unset`",
             output::some_of(&brokers, brokers.len(), NAMED)
         ));
     }

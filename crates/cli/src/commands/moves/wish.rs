@@ -21,12 +21,12 @@ use crate::failure::Usage;
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("which").required(true).args(["partitions", "all", "plan"]))]
 pub(super) struct Wish {
-    /// Whole topics, or partitions as TOPIC:0,1
+    /// Topics, or partitions as TOPIC:0,1
     partitions: Vec<Selected>,
-    /// Every topic, the cluster's own too
+    /// All topics, including internal ones
     #[arg(long)]
     all: bool,
-    /// A file that says which partitions go where, in the JSON of kafka-reassign-partitions
+    /// Reassignment file, in the JSON format of kafka-reassign-partitions
     #[arg(long, value_name = "FILE", conflicts_with = "where")]
     plan: Option<PathBuf>,
     #[command(flatten)]
@@ -36,17 +36,17 @@ pub(super) struct Wish {
 #[derive(Debug, Args)]
 #[group(id = "where")]
 struct Target {
-    /// The brokers to spread them over, as 2,3,4. One partition with as many copies gets them in this order, the
-    /// preferred leader first
+    /// Brokers to spread the replicas over, such as 2,3,4. For a single partition with that many replicas,
+    /// this is the exact replica list, preferred leader first
     #[arg(long, value_name = "BROKERS", value_delimiter = ',')]
     to: Vec<i32>,
-    /// How many copies each is to have [default: as many as it has]
-    #[arg(short, long, value_name = "COPIES", value_parser = clap::value_parser!(u16).range(1..))]
+    /// New replication factor [default: unchanged]
+    #[arg(short, long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..))]
     replication_factor: Option<u16>,
-    /// The same for those that have fewer; the others keep theirs
-    #[arg(long, value_name = "COPIES", conflicts_with = "replication_factor")]
+    /// Raise the replication factor to N where it is lower; other partitions keep theirs
+    #[arg(long, value_name = "N", conflicts_with = "replication_factor")]
     min_replication_factor: Option<u16>,
-    /// The log directory for their copies on a broker, as 2:/disk2/data; may be given for several brokers
+    /// Log directory for the replicas on a broker, such as 2:/disk2/data; repeatable
     #[arg(long, value_name = "BROKER:PATH", value_parser = broker_and_path)]
     log_dir: Vec<(i32, String)>,
 }
@@ -56,7 +56,7 @@ fn broker_and_path(text: &str) -> Result<(i32, String), String> {
         let path = path.trim_end_matches('/');
         Some((broker.parse().ok()?, path.to_owned())).filter(|_| !path.is_empty())
     });
-    read.ok_or_else(|| "expected a broker's id and one of its log.dirs, such as 2:/disk2/data".to_owned())
+    read.ok_or_else(|| "expected a broker id and one of its log.dirs, such as 2:/disk2/data".to_owned())
 }
 
 impl Wish {
@@ -85,7 +85,7 @@ impl Wish {
         let mut found = described(client, topics_of(&named)).await?;
         found.retain(|partition, _| plan.replicas.contains_key(partition));
         if let Some(missing) = named.iter().find(|it| !found.contains_key(*it)) {
-            anyhow::bail!("there is no partition {missing}");
+            anyhow::bail!("partition {missing} does not exist");
         }
         Ok((found, Some(plan)))
     }
@@ -116,7 +116,7 @@ impl Wish {
         };
         if let Some(unknown) = named.iter().find(|id| !racks.contains_key(*id)) {
             let known: Vec<i32> = racks.keys().copied().collect();
-            anyhow::bail!("the cluster has no broker {unknown}; it has {}", ids(&known));
+            anyhow::bail!("broker {unknown} does not exist; known broker ids: {}", ids(&known));
         }
         let plan = match in_file {
             Some(plan) => plan,
@@ -153,7 +153,7 @@ impl Target {
         takers: &[i32],
     ) -> anyhow::Result<Plan> {
         if let Some(twice) = repeated(&self.to).first() {
-            return Err(Usage(format!("--to names broker {twice} twice")).into());
+            return Err(Usage(format!("--to lists broker {twice} more than once")).into());
         }
         let mut ranked = current.clone();
         for (replicas, state) in ranked.values_mut().zip(found.values()) {
@@ -171,8 +171,8 @@ impl Target {
             let wanted = self.copies(old.len());
             anyhow::ensure!(
                 new.len() == wanted,
-                "{partition} is to have {wanted} copies, and there are only the brokers {} for them; add brokers, or \
-                 ask for fewer with --replication-factor",
+                "{partition} needs {wanted} replicas, but too few brokers are available (ids {}); add \
+                 brokers or lower --replication-factor",
                 ids(new)
             );
             if current.len() == 1 && self.to.len() == wanted {
@@ -186,7 +186,8 @@ impl Target {
         for (broker, path) in &self.log_dir {
             anyhow::ensure!(
                 plan.brokers().contains(broker),
-                "--log-dir {broker}:{path}: none of these partitions has a copy on broker {broker}; --to brings one there"
+                "--log-dir {broker}:{path}: none of these partitions has a replica on broker {broker}; \
+                 assign one with --to"
             );
             for (partition, _) in plan.replicas.iter().filter(|(_, it)| it.contains(broker)) {
                 plan.dirs.insert((*broker, partition.clone()), path.clone());
@@ -220,19 +221,19 @@ async fn check_dirs(client: &Client, plan: &Plan) -> anyhow::Result<()> {
     for ((broker, partition), path) in &plan.dirs {
         let dirs = disks.0.get(broker);
         let dirs =
-            dirs.with_context(|| format!("broker {broker} does not answer, and has to be told of {path}"))?;
+            dirs.with_context(|| format!("cannot move a replica to {path}: broker {broker} is unreachable"))?;
         let paths: Vec<&str> = dirs.iter().map(|dir| dir.path.as_str()).collect();
         let Some(dir) = dirs.iter().find(|dir| dir.path == *path) else {
             anyhow::bail!(
-                "broker {broker} has no log directory {path}; it has {}",
+                "broker {broker} has no log directory {path}; its log directories are {}",
                 paths.join(", ")
             );
         };
-        anyhow::ensure!(dir.error.is_none(), "{path} of broker {broker} has failed");
+        anyhow::ensure!(dir.error.is_none(), "log directory {path} on broker {broker} is offline");
         let lying = disks.current(*broker, partition);
         anyhow::ensure!(
             !dir.is_cordoned || lying.is_some_and(|(it, _)| it.path == *path),
-            "{path} of broker {broker} is cordoned, and takes no replicas; name another, or change the broker's \
+            "log directory {path} on broker {broker} is cordoned; choose another, or change the broker's \
              cordoned.log.dirs"
         );
     }

@@ -23,7 +23,7 @@ fn what_lasts_is_told_once() {
         watch.news(&moves, start + Duration::from_secs(second))
     };
     assert!(news(0, 0, Some("x")).is_empty());
-    assert_eq!(news(3, 0, Some("x")), ["t-0 and 1 more wait: x"]);
+    assert_eq!(news(3, 0, Some("x")), ["t-0 and 1 more are blocked: x"]);
     assert!(news(60, 0, Some("x")).is_empty());
     assert!(news(61, 10, None).is_empty());
     assert_eq!(news(91, 10, None), [SLOW]);
