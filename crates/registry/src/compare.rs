@@ -96,7 +96,7 @@ impl<'a> Candidate<'a> {
             .filter(|_| self.began.elapsed() < PATIENCE);
         self.bytes_left = left.ok_or_else(|| {
             Fault::not_permitted(
-                "the versions of this subject are too large to compare with; delete old ones",
+                "the subject's versions are too large for a compatibility check; delete old versions",
             )
         })?;
         Ok(Parsed::stored(&resolved))

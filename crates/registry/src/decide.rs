@@ -178,7 +178,7 @@ fn add<'a>(state: &'a State, offer: &Offer, mut candidate: Candidate<'a>, live: 
         .id
         .or_else(|| candidate.known_id())
         .or_else(|| state.highest_id(context).checked_add(1));
-    let id = id.ok_or_else(|| Fault::not_permitted("this context has no ids left; use another"))?;
+    let id = id.ok_or_else(|| Fault::not_permitted("schema ids exhausted; use another context"))?;
     let same_id: Vec<_> = state.with_id(id).filter(|it| it.context() == context).collect();
     // An id keeps its text, even if that schema would now be printed differently.
     if let Some(same) = candidate.find(&same_id)? {
@@ -194,7 +194,7 @@ fn add<'a>(state: &'a State, offer: &Offer, mut candidate: Candidate<'a>, live: 
     let replaced = state.version(subject, version);
     if replaced.is_some_and(|it| it.id != id && (!it.deleted || state.referrers(it).next().is_some())) {
         return Err(Fault::not_permitted(format!(
-            "version {version} is another schema; delete it first"
+            "version {version} already exists with a different schema; delete it first"
         )));
     }
     let mut records = Vec::new();
@@ -271,7 +271,7 @@ fn next_version(state: &State, offer: &Offer) -> Result<i32, Fault> {
         .next_back()
         .map_or(0, |it| it.version);
     last.checked_add(1)
-        .ok_or_else(|| Fault::not_permitted("this subject has no versions left; use another"))
+        .ok_or_else(|| Fault::not_permitted("version numbers exhausted; use another subject"))
 }
 
 fn wrong_mode(subject: &str, how: &str) -> Fault {

@@ -84,11 +84,11 @@ impl Fault {
 
     /// The topic cannot be read or written.
     pub(crate) fn store(why: impl Display) -> Fault {
-        Fault::new(50001, format!("error in the topic `_schemas`: {why}"))
+        Fault::new(50001, format!("topic `_schemas`: {why}"))
     }
 
     pub(crate) fn timeout() -> Fault {
-        Fault::new(50002, "the topic `_schemas` did not answer in time; try again")
+        Fault::new(50002, "timed out waiting for topic `_schemas`; retry")
     }
 }
 

@@ -78,7 +78,7 @@ impl Leader {
             return Ok(write.done());
         }
         let place = self.waiting.clone().try_acquire_owned();
-        let place = place.map_err(|_| Fault::new(503, "too many writes are waiting; try again"))?;
+        let place = place.map_err(|_| Fault::new(503, "too many pending writes; retry later"))?;
         let leader = self.clone();
         let written = tokio::spawn(async move {
             let _place = place;
@@ -100,7 +100,7 @@ impl Leader {
                 Err(Failure::Final(fault)) => return Err(fault),
                 Err(Failure::Passing(fault)) => last = fault,
             }
-            tracing::debug!(why = last.message, "a write to `{TOPIC}` is tried again");
+            tracing::debug!(why = last.message, "retrying a write to `{TOPIC}`");
             // Two nodes that fence each other must fall out of step.
             sleep(pause * (1 + RandomState::new().hash_one(0) as u8 as u32) / 256).await;
             pause = (pause * 2).min(Duration::from_secs(2));
@@ -134,7 +134,7 @@ impl Leader {
         let topic = Some(
             state
                 .topic
-                .ok_or_else(|| Failure::Passing(Fault::store("it is not there")))?,
+                .ok_or_else(|| Failure::Passing(Fault::store("does not exist")))?,
         );
         // The commit of an earlier attempt may have counted although it failed.
         let records = match self.topic.has_read_watched() {
@@ -154,7 +154,7 @@ impl Leader {
         self.topic.settled().await.map_err(Failure::Passing)?;
         match self.topic.has_read_watched() {
             true => Ok(()),
-            false => Err(Failure::Passing(Fault::store("what was written is not in it"))),
+            false => Err(Failure::Passing(Fault::store("the written records could not be read back"))),
         }
     }
 

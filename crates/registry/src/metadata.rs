@@ -22,7 +22,9 @@ struct Metadata {
 /// Metadata as it is stored, so that the same is equal.
 pub(crate) fn tidy_metadata(given: &Value) -> Result<Value, Fault> {
     let wrong =
-        || Fault::invalid_schema("metadata has `tags`, `properties` and `sensitive`, of 64 KiB at most");
+        || Fault::invalid_schema(
+            "metadata must consist of `tags`, `properties` and `sensitive`, and not exceed 64 KiB"
+        );
     let mut metadata = Metadata::deserialize(given).map_err(|_| wrong())?;
     for property in metadata.properties.iter_mut().flat_map(BTreeMap::values_mut) {
         if !property.is_string() {
@@ -40,7 +42,7 @@ pub(crate) fn tidy_rule_set(given: &Value) -> Result<Value, Fault> {
     let wrong = || {
         Fault::new(
             42210,
-            "a rule set has lists of rules with different names, of 64 KiB at most",
+            "a rule set must consist of lists of uniquely named rules, and not exceed 64 KiB",
         )
     };
     let mut tidy = Value::Object(given.as_object().ok_or_else(wrong)?.clone());

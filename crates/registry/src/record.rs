@@ -134,20 +134,20 @@ impl Record {
 
     /// Reads a record, or says why it means nothing. That quotes nothing of it.
     pub(crate) fn read(key: &[u8], value: Option<&[u8]>) -> Result<Record, &'static str> {
-        const BROKEN: &str = "its value does not fit its key";
+        const BROKEN: &str = "the value does not match the key";
         if json_weight(key) + value.map_or(0, json_weight) > WEIGHT_MAX {
-            return Err("it would take too much memory");
+            return Err("the record exceeds the memory limit");
         }
-        let key: Value = serde_json::from_slice(key).map_err(|_| "its key is no JSON")?;
+        let key: Value = serde_json::from_slice(key).map_err(|_| "the key is not valid JSON")?;
         let value = value.map(serde_json::from_slice::<Config>).transpose();
-        let value = value.map_err(|_| "its value is no JSON object")?;
+        let value = value.map_err(|_| "the value is not a JSON object")?;
         let subject = subject::normal(key["subject"].as_str().unwrap_or_default());
         let number = |it: Option<&Value>| i32::try_from(it?.as_i64()?).ok();
         Ok(match key["keytype"].as_str().unwrap_or_default() {
             "SCHEMA" => {
                 let number = number(key.get("version"))
                     .filter(|it| *it > 0)
-                    .ok_or("it has no version")?;
+                    .ok_or("missing version")?;
                 let version = value
                     .map(|it| serde_json::from_value(Value::Object(it)))
                     .transpose();
@@ -179,7 +179,7 @@ impl Record {
             }
             "CLEAR_SUBJECT" => value.map_or(Record::Noop, |_| Record::ClearSubject(subject)),
             "CONTEXT" => {
-                let context = key["context"].as_str().ok_or("it has no context")?.to_owned();
+                let context = key["context"].as_str().ok_or("missing context")?.to_owned();
                 value.map_or(Record::NoContext(context.clone()), |_| Record::Context(context))
             }
             "NOOP" => match (
@@ -189,7 +189,7 @@ impl Record {
                 (Some(context), Some(id)) => Record::HighestId(context.to_owned(), id),
                 _ => Record::Noop,
             },
-            _ => return Err("its keytype is not known"),
+            _ => return Err("unknown keytype"),
         })
     }
 }

@@ -218,10 +218,10 @@ impl Asker<'_> {
 }
 
 pub(crate) fn denied(operation: Operation, subject: &str) -> Fault {
-    let own = subject::topic(subject).map(|it| format!("`{it}` (Create, while it does not exist) or on "));
+    let own = subject::topic(subject).map(|it| format!("`{it}` (Create, if it does not exist yet) or on "));
     let own = own.unwrap_or_default();
     Fault::new(
         40301,
-        format!("not allowed without the right {operation:?} on topic {own}`{TOPIC}`"),
+        format!("not authorized: needs {operation:?} on topic {own}`{TOPIC}`"),
     )
 }

@@ -286,7 +286,7 @@ impl State {
             bytes += entry.content.schema.len();
             if names.len() > IMPORTS_MAX || path.len() > DEPTH_MAX || bytes > IMPORTED_BYTES_MAX {
                 return Err(Fault::invalid_schema(
-                    "its references are too many, too deep or too large",
+                    "the references are too many, too deep or too large",
                 ));
             }
             let import = (reference.name.clone(), entry.content.schema.clone());

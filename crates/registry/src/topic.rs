@@ -152,7 +152,7 @@ impl Topic {
                 return Err(fault);
             }
             if !has_moved && identify(&client).await? != Some(id) {
-                return Err(Fault::store("it was deleted while it was read"));
+                return Err(Fault::store("deleted while being read"));
             }
         }
         if let Some(state) = reader.loading.take() {
@@ -176,10 +176,10 @@ impl Topic {
         for record in records {
             let key = record.key.as_deref().unwrap_or_default();
             if let Err(why) = state.apply(key, record.value.as_deref(), record.offset, record.timestamp) {
-                tracing::warn!(offset = record.offset, why, "a record of `{TOPIC}` is skipped");
+                tracing::warn!(offset = record.offset, why, "skipping a record of `{TOPIC}`");
             }
             if state.bytes > 2 * STATE_BYTES_MAX {
-                return Err(Fault::store("it holds more than the registry keeps in memory"));
+                return Err(Fault::store("contents exceed the registry's memory limit"));
             }
         }
         Ok(())
@@ -199,7 +199,7 @@ impl Topic {
         if let Some((_, Err(error))) = client.create_topics(&[topic], CreateMode::Create).await?.pop()
             && error.code != ErrorCode::TopicAlreadyExists
         {
-            return Err(Fault::store(format!("it cannot be created: {error}")));
+            return Err(Fault::store(format!("creation failed: {error}")));
         }
         for _ in 0..100 {
             if identify(&client).await?.is_some() {
@@ -244,8 +244,9 @@ impl Topic {
         };
         match lacking.await {
             Some((wanted, there)) => Err(Fault::store(format!(
-                "it is written in transactions, and with {SETTING}={wanted} those need {wanted} brokers, but the cluster has \
-                 {there}; start more, or set that and transaction.state.log.min.isr to {there}"
+                "writes use transactions, which need {wanted} brokers ({SETTING}={wanted}), but the cluster \
+                 has {there}; start more brokers, or set that key and transaction.state.log.min.isr to \
+                 {there}"
             ))),
             None => Ok(()),
         }
@@ -265,7 +266,7 @@ impl Topic {
             .and_then(|it| it.value)
         {
             Some(policy) if policy != "compact" => Err(Fault::store(format!(
-                "with cleanup.policy={policy} it would lose schemas; set that to `compact`"
+                "cleanup.policy={policy} would lose schemas; set it to `compact`"
             ))),
             _ => Ok(()),
         }
@@ -280,7 +281,7 @@ fn partition() -> TopicPartition {
 async fn identify(client: &Client) -> Result<Option<Uuid>, Fault> {
     match client.describe_topics(&[TOPIC.to_owned()], 2000).await?.pop() {
         Some((_, Ok(topic))) if topic.partitions.len() == 1 => Ok(Some(topic.id)),
-        Some((_, Ok(_))) => Err(Fault::store("it must have one partition; make it anew")),
+        Some((_, Ok(_))) => Err(Fault::store("must have exactly one partition; recreate it")),
         Some((_, Err(error))) if error.code != ErrorCode::UnknownTopicOrPartition => Err(Fault::store(error)),
         _ => Ok(None),
     }
@@ -292,7 +293,7 @@ async fn end_of(client: &Client, isolation: IsolationLevel) -> Result<i64, Fault
     let found = found.map(|(_, it)| it).transpose().map_err(Fault::store)?;
     found
         .and_then(|it| it.offset)
-        .ok_or_else(|| Fault::store("its end is not known"))
+        .ok_or_else(|| Fault::store("log end offset unavailable"))
 }
 
 fn open(client: &Client, position: i64) -> Result<Consumer, ClientError> {

@@ -105,13 +105,13 @@ impl Call {
 
     /// The number that stands for `{name}`, if the route has that.
     pub(crate) fn number(&self, name: &str) -> Result<Option<i32>, Failure> {
-        let wrong = |_| Failure::new(NOT_FOUND, format!("a {name} is named by its number"));
+        let wrong = |_| Failure::new(NOT_FOUND, format!("the {name} id must be a number"));
         self.given(name).map(str::parse).transpose().map_err(wrong)
     }
 
     /// A parameter of the query; an empty one is none.
     pub(crate) fn option<T: FromStr>(&self, name: &str, expected: &str) -> Result<Option<T>, Failure> {
-        let wrong = |_| Failure::new(BAD_REQUEST, format!("`{name}` takes {expected}"));
+        let wrong = |_| Failure::new(BAD_REQUEST, format!("invalid `{name}`: expected {expected}"));
         let text = self.query.get(name).filter(|it| !it.is_empty());
         text.map(|it| it.parse()).transpose().map_err(wrong)
     }
@@ -168,7 +168,7 @@ impl Call {
             if bytes.len() + chunk.len() > JSON_BYTES_MAX {
                 return Err(Failure::new(
                     TOO_LARGE,
-                    "a request has 8 MiB at most; send several",
+                    "the request exceeds the limit of 8 MiB; split it",
                 ));
             }
             bytes.extend_from_slice(&chunk);

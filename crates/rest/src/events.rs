@@ -57,7 +57,7 @@ impl Start {
             let wrong = || {
                 Failure::new(
                     BAD_REQUEST,
-                    "`Last-Event-ID` takes the id of an event, such as 0:17,1:4",
+                    "`Last-Event-ID` must be an event id, such as 0:17,1:4",
                 )
             };
             return cursor.map(Start::Cursor).ok_or_else(wrong);
@@ -71,7 +71,7 @@ impl Start {
                 (_, Ok(time)) => Ok(Start::Time(time.as_millisecond().max(0))),
                 _ => Err(Failure::new(
                     BAD_REQUEST,
-                    "`from` takes beginning, end, an offset, or a time such as 2026-01-31T12:00:00Z",
+                    "`from` must be beginning, end, an offset, or a time such as 2026-01-31T12:00:00Z",
                 )),
             },
         }
@@ -107,7 +107,7 @@ pub(crate) async fn events(call: &Call) -> Answer {
             .await?,
     )?;
     if !rights.contains(&Operation::Read) {
-        let message = format!("not allowed without the right Read on topic `{}`", reader.topic);
+        let message = format!("not authorized: needs Read on topic `{}`", reader.topic);
         return Err(Failure::new(NOT_AUTHORIZED, message));
     }
     // An id alone is no event, but is remembered: who loses the connection before the first record misses none.
@@ -145,7 +145,7 @@ impl Reader {
         let isolation = match text("isolation") {
             "" | "read_uncommitted" => IsolationLevel::ReadUncommitted,
             "read_committed" => IsolationLevel::ReadCommitted,
-            _ => return Err(wrong("`isolation` takes read_committed or read_uncommitted")),
+            _ => return Err(wrong("`isolation` must be read_committed or read_uncommitted")),
         };
         let chosen = text("partition").split_terminator(',').map(str::parse);
         let chosen: Result<_, _> = chosen.collect();
@@ -166,7 +166,7 @@ impl Reader {
             client,
             isolation,
             topic: call.named("topic").into(),
-            chosen: chosen.map_err(|_| wrong("`partition` takes numbers, with commas between them"))?,
+            chosen: chosen.map_err(|_| wrong("`partition` must be comma-separated numbers"))?,
             format,
             cursor: Cursor::new(),
             held: VecDeque::new(),
@@ -189,7 +189,9 @@ impl Reader {
         }
         if indexes.len() > PARTITIONS_MAX {
             let message =
-                format!("a stream reads {PARTITIONS_MAX} partitions at most; choose some with `partition`");
+                format!(
+                    "a stream can read at most {PARTITIONS_MAX} partitions; select some with `partition`"
+                );
             return Err(Failure::new(BAD_REQUEST, message));
         }
         let partition = |index| TopicPartition::new(self.topic.clone(), index);
@@ -229,7 +231,7 @@ impl Reader {
         if !self.user.is_still_valid().await {
             return Err(Failure::new(
                 NOT_AUTHENTICATED,
-                "the credentials hold no longer; sign in again",
+                "credentials expired or revoked; authenticate again",
             ));
         }
         if Instant::now() >= self.next_look {

@@ -126,6 +126,6 @@ impl From<ClientError> for Failure {
 pub(crate) fn only<T>(outcomes: client::Outcomes<T>) -> Result<T, Failure> {
     match outcomes.into_iter().next() {
         Some((_, outcome)) => Ok(outcome?),
-        None => Err(Failure::new(KAFKA_ERROR, "the broker's answer is empty")),
+        None => Err(Failure::new(KAFKA_ERROR, "empty response from the broker")),
     }
 }

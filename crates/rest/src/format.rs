@@ -77,7 +77,7 @@ impl FromStr for Format {
         let found = Format::ALL
             .into_iter()
             .find(|it| it.name().eq_ignore_ascii_case(name));
-        found.ok_or("the formats are binary, json, string, avro, jsonschema and protobuf")
+        found.ok_or("supported formats: binary, json, string, avro, jsonschema, protobuf")
     }
 }
 
@@ -100,7 +100,7 @@ impl Encoder {
         let codec = codec.map_err(|it| of_registry(it.status, &it.message))?;
         let format = Format::Schema(codec.schema_type());
         if expected.is_some_and(|it| it != format) {
-            let message = format!("schema {id} is for the format {}", format.name());
+            let message = format!("schema {id} has format {}", format.name());
             return Err(Failure::new(BAD_SCHEMA, message));
         }
         Ok(Encoder::Schema(id, codec))
@@ -126,7 +126,7 @@ impl Encoder {
             return Ok(None);
         };
         let text = || {
-            let wrong = format!("data in the format {} is a string", self.format().name());
+            let wrong = format!("data in format {} must be a string", self.format().name());
             serde_json::from_str::<String>(data).map_err(|_| Failure::new(BAD_REQUEST, wrong))
         };
         let bytes = match self {
@@ -148,7 +148,7 @@ impl Encoder {
 
 pub(crate) fn from_base64(text: &str) -> Result<Vec<u8>, Failure> {
     let decoded = BASE64.decode(text);
-    decoded.map_err(|error| Failure::new(BAD_REQUEST, format!("binary data is sent as base64: {error}")))
+    decoded.map_err(|error| Failure::new(BAD_REQUEST, format!("binary data must be base64: {error}")))
 }
 
 /// Valid JSON without the spaces between its parts, and so on one line.
@@ -202,7 +202,7 @@ fn of_registry(status: StatusCode, message: &str) -> Failure {
         400 | 404 | 409 | 422 => BAD_SCHEMA,
         other => other.into(),
     };
-    Failure::new(code, format!("the schema registry says: {message}"))
+    Failure::new(code, format!("schema registry error: {message}"))
 }
 
 /// Registers a schema, or finds it where it is there already; yields its id.
@@ -219,7 +219,7 @@ pub(crate) async fn register(
 
 pub(crate) fn id_in(answer: &Value) -> Result<i32, Failure> {
     let id = answer["id"].as_i64().and_then(|it| i32::try_from(it).ok());
-    id.ok_or_else(|| Failure::new(BAD_SCHEMA, "the schema registry names no id"))
+    id.ok_or_else(|| Failure::new(BAD_SCHEMA, "the schema registry returned no id"))
 }
 
 #[cfg(test)]

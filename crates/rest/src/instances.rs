@@ -118,7 +118,7 @@ impl Instance {
     async fn close(&mut self) {
         self.permit = None;
         if let Err(error) = self.consumer().unsubscribe().await {
-            tracing::debug!(%error, "a consumer over HTTP has left without its last commit");
+            tracing::debug!(%error, "REST consumer closed without its final commit");
         }
     }
 }
@@ -143,7 +143,8 @@ impl Instances {
     pub(crate) fn add(&self, name: Name, instance: Instance, idle: Duration) -> Result<(), Failure> {
         let mut table = self.0.lock();
         if table.contains_key(&name) {
-            let message = "the group has a consumer instance of this name; use it, or delete it";
+            let message =
+                "a consumer instance with this name already exists in the group; use it or delete it";
             return Err(Failure::new(INSTANCE_EXISTS, message));
         }
         let (shared, (keep, gone)) = (Arc::new(tokio::sync::Mutex::new(instance)), oneshot::channel());
@@ -153,7 +154,8 @@ impl Instances {
     }
 
     pub(crate) async fn turn(&self, name: &Name) -> Result<Turn, Failure> {
-        let message = "there is no such consumer instance; create it, as after 5 minutes without a request";
+        let message =
+            "consumer instance not found; create it (instances expire after 5 minutes without a request)";
         let missing = || Failure::new(NO_INSTANCE, message);
         let shared = self.0.lock().get(name).map(|(it, _)| it.clone());
         let instance = shared.ok_or_else(missing)?.lock_owned().await;

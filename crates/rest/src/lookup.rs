@@ -10,7 +10,7 @@ const PAGE: i32 = 2000;
 pub(crate) async fn topic(client: &Client, name: &str) -> Result<TopicDescription, Failure> {
     let described = only(client.describe_topics(&[name.to_owned()], PAGE).await?);
     described.map_err(|failure| match failure.code {
-        NO_TOPIC => Failure::new(NO_TOPIC, format!("there is no topic `{name}`")),
+        NO_TOPIC => Failure::new(NO_TOPIC, format!("topic `{name}` does not exist")),
         _ => failure,
     })
 }
@@ -40,7 +40,7 @@ pub(crate) async fn partitions(
 }
 
 pub(crate) fn no_partition(topic: &str, index: i32) -> Failure {
-    Failure::new(NO_PARTITION, format!("`{topic}` has no partition {index}"))
+    Failure::new(NO_PARTITION, format!("topic `{topic}` has no partition {index}"))
 }
 
 /// An offset of each partition; those that have no such one are left out.

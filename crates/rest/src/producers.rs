@@ -52,7 +52,7 @@ impl Producers {
             Err(failure) if failure.code != NO_TOPIC => Err(failure),
             Err(_) => Err(Failure::new(
                 NO_TOPIC,
-                format!("there is no topic `{topic}`; create it first"),
+                format!("topic `{topic}` does not exist; create it first"),
             )),
         }
     }

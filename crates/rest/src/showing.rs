@@ -32,15 +32,15 @@ impl Schemas {
         };
         let value = match format {
             Format::Binary => return Ok(format!("\"{}\"", BASE64.encode(bytes))),
-            Format::Text => Value::from(str::from_utf8(bytes).map_err(|_| "it is not UTF-8")?),
+            Format::Text => Value::from(str::from_utf8(bytes).map_err(|_| "invalid UTF-8")?),
             Format::Json => {
                 let json = serde_json::from_slice::<&RawValue>(bytes);
-                return Ok(compact(json.map_err(|it| format!("it is not JSON: {it}"))?.get()));
+                return Ok(compact(json.map_err(|it| format!("invalid JSON: {it}"))?.get()));
             }
             Format::Schema(language) => {
                 let (codec, rest) = self.of(bytes)?;
                 if codec.schema_type() != language {
-                    return Err(format!("it is {}", Format::Schema(codec.schema_type()).name()));
+                    return Err(format!("the format is {}", Format::Schema(codec.schema_type()).name()));
                 }
                 match codec.decode(rest, style).map_err(|it| it.to_string())? {
                     // Confluent's proxy names the branch of every union but one at the top level.
@@ -68,10 +68,10 @@ impl Schemas {
     }
 
     fn of<'a>(&self, bytes: &'a [u8]) -> Result<(&Codec, &'a [u8]), String> {
-        let (id, rest) = schema_id(bytes).ok_or("it does not begin with the id of a schema")?;
+        let (id, rest) = schema_id(bytes).ok_or("missing magic byte and schema id")?;
         match self.0.get(&id) {
             Some(codec) => Ok((codec.as_ref().map_err(String::clone)?, rest)),
-            None => Err(format!("there is no schema {id}")),
+            None => Err(format!("schema {id} not found")),
         }
     }
 }

@@ -69,7 +69,7 @@ async fn respond(registry: &Registry, user: &User, head: &Parts, body: Body) -> 
         let bytes = to_bytes(body, BODY_MAX).await.map_err(|_| Fault::too_large())?;
         // `curl --data-binary @FILE` sends a file's byte order mark and encoding along.
         let json =
-            text::decode(&bytes).map_err(|error| Fault::new(400, format!("the body is no JSON: {error}")))?;
+            text::decode(&bytes).map_err(|error| Fault::new(400, format!("invalid JSON body: {error}")))?;
         let weight = schemas::dynamic::json_weight(json.as_bytes());
         if weight > WEIGHT_MAX {
             return Err(Fault::too_large());
@@ -78,7 +78,7 @@ async fn respond(registry: &Registry, user: &User, head: &Parts, body: Body) -> 
         _room = Some(user.hold(2 * weight)?);
         if !json.is_empty() {
             let read = serde_json::from_str(&json);
-            given = read.map_err(|error| Fault::new(400, format!("the body is no JSON: {error}")))?;
+            given = read.map_err(|error| Fault::new(400, format!("invalid JSON body: {error}")))?;
         }
     }
     let target = head.uri.path_and_query().map_or("", |it| it.as_str());

@@ -141,7 +141,7 @@ impl Call<'_> {
                 method,
                 path,
                 context = self.request.context,
-                "the registry is changed"
+                "schema registry modified"
             );
         }
         Ok(done.reply)

@@ -114,7 +114,7 @@ impl Request {
             .any(|it| !self.body[it][0].is_null())
         {
             return Err(Fault::not_permitted(
-                "tags are not edited here; write them into the schema",
+                "editing tags is not supported; include them in the schema",
             ));
         }
         let mut content = Content::deserialize(&self.body).map_err(Fault::invalid_schema)?;
@@ -137,7 +137,7 @@ impl Request {
                 .filter(|it| !it.is_null())
                 .map(i32::deserialize)
                 .transpose();
-            given.map_err(|_| Fault::new(400, format!("`{name}` must be a number of 32 bits")))
+            given.map_err(|_| Fault::new(400, format!("`{name}` must be a 32-bit integer")))
         };
         Ok(Offer {
             subject: subject.to_owned(),
@@ -221,6 +221,6 @@ fn decode(text: &str) -> Result<String, Fault> {
     let is_escape = |rest: &str| rest.bytes().take_while(u8::is_ascii_hexdigit).nth(1).is_some();
     match percent_decode_str(text).decode_utf8() {
         Ok(decoded) if text.split('%').skip(1).all(is_escape) => Ok(decoded.into_owned()),
-        _ => Err(Fault::new(400, "the address is not UTF-8 in percent encoding")),
+        _ => Err(Fault::new(400, "the URL is not valid percent-encoded UTF-8")),
     }
 }

@@ -131,7 +131,7 @@ impl Call<'_> {
             bytes += shown.to_string().len();
             if bytes > PAGE_BYTES_MAX {
                 return Err(Fault::not_permitted(
-                    "these schemas are too large for one answer; lower `limit`",
+                    "the response is too large; lower `limit`",
                 ));
             }
             all.push(shown);

@@ -131,7 +131,7 @@ fn not_configured(code: u32, scope: &str, what: &str) -> Fault {
 fn changes(body: &Config) -> Result<Config, Fault> {
     let mut changes = Config::new();
     for (name, given) in body {
-        let wrong = || Fault::new(422, format!("`{name}` has a value of the wrong kind"));
+        let wrong = || Fault::new(422, format!("`{name}` has the wrong type"));
         let value = match &**name {
             "compatibility" if given.is_null() => continue,
             "compatibility" => {

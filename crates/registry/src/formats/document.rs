@@ -307,7 +307,7 @@ pub(super) fn read(resolved: &Resolved, dialect: Dialect) -> Result<(Vec<Json>, 
         .sum();
     if imported + resolved.text.len() > MAX_BYTES {
         return Err(format!(
-            "a schema with its references may have {MAX_BYTES} bytes at most"
+            "the schema and its references exceed the limit of {MAX_BYTES} bytes"
         ));
     }
     let mut reader = Reader {
@@ -360,7 +360,7 @@ impl<'a> Reader<'a> {
             .take_while(|character| *character != '\n')
             .count()
             + 1;
-        format!("not JSON: expected {what} at line {line}, column {column}")
+        format!("invalid JSON: expected {what} at line {line}, column {column}")
     }
 
     /// What is left after white space and comments.
@@ -402,7 +402,7 @@ impl<'a> Reader<'a> {
         self.values += 1;
         if depth > MAX_DEPTH || self.values > MAX_VALUES {
             return Err(format!(
-                "a schema may have {MAX_DEPTH} levels and {MAX_VALUES} values at most"
+                "the schema exceeds the limit of {MAX_DEPTH} levels or {MAX_VALUES} values"
             ));
         }
         if self.takes("[") {

@@ -87,7 +87,7 @@ fn depth_and_size_are_bounded() {
             " ".repeat(9 << 20),
         ] {
             let why = Parsed::new(&resolved(Json, &text, &[])).err().unwrap();
-            assert!(why.contains("at most"), "{why}");
+            assert!(why.contains("the limit of"), "{why}");
         }
     });
 }

@@ -36,7 +36,7 @@ fn listed<T>(list: Option<Vec<T>>, name: &str) -> Result<Vec<T>, Failure> {
     let wrong = || {
         Failure::new(
             UNPROCESSABLE,
-            format!("the body needs `{name}`, {LISTED_MAX} at most"),
+            format!("the body needs `{name}`, with at most {LISTED_MAX} entries"),
         )
     };
     list.filter(|it| it.len() <= LISTED_MAX).ok_or_else(wrong)
@@ -82,7 +82,8 @@ pub(super) async fn create(call: &Call) -> Answer {
         .map_or(Ok(Format::Binary), |it| it.parse())
         .map_err(wrong)?;
     let patience = request.timeout_ms.map_or(Ok(1000), |it| it.parse());
-    let patience = patience.map_err(|_| wrong("`consumer.request.timeout.ms` takes milliseconds"))?;
+    let patience =
+        patience.map_err(|_| wrong("`consumer.request.timeout.ms` must be a number of milliseconds"))?;
     let id = match request.name.or(request.id) {
         Some(id) => id,
         None => format!(
@@ -92,7 +93,7 @@ pub(super) async fn create(call: &Call) -> Answer {
     };
     let name = name(call, &id);
     if id.is_empty() || id.len().max(name.group.len()) > NAME_BYTES_MAX {
-        return Err(wrong("the name of an instance or a group has 1 to 512 bytes"));
+        return Err(wrong("instance and group names must be 1 to 512 bytes"));
     }
     let permit = call.user.permit(Costly::Consumer)?;
     let consumer = Consumer::new(call.user.new_client(), config)?;
@@ -124,7 +125,7 @@ pub(super) async fn delete(call: &Call) -> Answer {
 
 fn one_way_only() -> Failure {
     let message =
-        "an instance has topics, a pattern or assignments, only one of them; delete its subscription first";
+        "topics, a pattern and manual assignment are mutually exclusive; delete the subscription first";
     Failure::new(ILLEGAL_STATE, message)
 }
 
@@ -134,7 +135,7 @@ fn check_topic(topic: &str) -> Result<(), Failure> {
         1..=249 => Ok(()),
         _ => Err(Failure::new(
             UNPROCESSABLE,
-            "the name of a topic has 1 to 249 bytes",
+            "a topic name must be 1 to 249 bytes",
         )),
     }
 }
@@ -151,7 +152,7 @@ pub(super) async fn subscribe(call: &Call) -> Answer {
     instance.interest = match (request.topics, request.topic_pattern, instance.interest.clone()) {
         (None, Some(pattern), Interest::Nothing | Interest::Pattern) => {
             if pattern.len() > NAME_BYTES_MAX {
-                return Err(Failure::new(UNPROCESSABLE, "a pattern has 512 bytes at most"));
+                return Err(Failure::new(UNPROCESSABLE, "the pattern exceeds the limit of 512 bytes"));
             }
             instance.consumer().subscribe_pattern(&translated(&pattern)?)?;
             Interest::Pattern
@@ -342,13 +343,13 @@ pub(super) async fn records(call: &Call) -> Answer {
     let format = turn.0.format;
     let accepted: Vec<Format> = Format::named_in(call.header("accept")).collect();
     if !accepted.is_empty() && !accepted.contains(&format) {
-        let message = format!("this instance was made for `Accept: {}`", format.media_type());
+        let message = format!("this instance requires `Accept: {}`", format.media_type());
         return Err(Failure::new(WRONG_FORMAT, message));
     }
     if turn.0.interest == Interest::Nothing {
         return Err(Failure::new(
             ILLEGAL_STATE,
-            "this instance reads nothing; subscribe it, or assign partitions",
+            "this instance has no subscription or assignment; subscribe, or assign partitions",
         ));
     }
     let (mut records, mut size) = (Vec::new(), 0);
@@ -377,7 +378,7 @@ fn write(schemas: &Schemas, record: &ConsumerRecord, format: Format) -> Result<S
     let show = |part: &str, bytes: Option<&[u8]>| {
         schemas.show(bytes, format, Style::AvroJson).map_err(|why| {
             let message = format!(
-                "the {part} at offset {offset} of {place} cannot be read as {}: {why}; set the position behind it",
+                "the {part} at offset {offset} of {place} cannot be read as {}: {why}; seek past it",
                 format.name()
             );
             Failure::new(KAFKA_ERROR, message)

@@ -91,7 +91,7 @@ fn records_of(list: &Raw) -> Result<Vec<Record>, Failure> {
     // These take no memory.
     let counted: Vec<serde::de::IgnoredAny> = web::json::parse("`records`", list.get())?;
     if !(1..=RECORDS_MAX).contains(&counted.len()) {
-        let message = format!("a request has 1 to {RECORDS_MAX} records");
+        let message = format!("a request must have 1 to {RECORDS_MAX} records");
         return Err(Failure::new(UNPROCESSABLE, message));
     }
     Ok(web::json::parse("`records`", list.get())?)
@@ -145,7 +145,7 @@ impl Encoding {
             if self.size > ENCODED_BYTES_MAX {
                 return Err(Failure::new(
                     TOO_LARGE,
-                    "the records come to more than 32 MiB; send fewer",
+                    "the encoded records exceed the limit of 32 MiB; send fewer",
                 ));
             }
             self.done.push(ProducerRecord {

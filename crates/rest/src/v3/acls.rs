@@ -22,7 +22,7 @@ struct Creation {
 }
 
 fn unknown(field: &str) -> Failure {
-    let message = format!("`{field}` is missing or unknown; it takes a word of Kafka's ACLs");
+    let message = format!("`{field}` is missing or invalid; expected one of Kafka's ACL enum names");
     Failure::new(BAD_REQUEST, message)
 }
 

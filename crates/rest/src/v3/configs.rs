@@ -122,7 +122,7 @@ async fn of_all_topics(call: &Call) -> Result<Vec<(Vec<ConfigEntry>, ConfigResou
     if owners.len() > TOPICS_MAX {
         return Err(Failure::new(
             UNPROCESSABLE,
-            "there are too many topics for one list; ask for each",
+            "too many topics to list; request each topic separately",
         ));
     }
     for some in owners.chunks(200) {
@@ -235,7 +235,7 @@ pub(super) async fn alter(call: &Call) -> Answer {
             )),
         },
         Some("DELETE") => Ok((it.name, to(None))),
-        Some(_) => Err(Failure::new(UNPROCESSABLE, "an `operation` is SET or DELETE")),
+        Some(_) => Err(Failure::new(UNPROCESSABLE, "`operation` must be SET or DELETE")),
     });
     let changes: Vec<_> = changes.collect::<Result<_, _>>()?;
     change(call, &changes, mode(batch.validate_only)).await

@@ -171,7 +171,7 @@ pub(super) async fn lag_summary(call: &Call) -> Answer {
     let group = group(call).await?;
     let lags = find_lags(call, &group).await?;
     let most = lags.iter().max_by_key(|it| it.records());
-    let most = most.ok_or_else(|| missing("lag: the group has committed no offset"))?;
+    let most = most.ok_or_else(|| missing("lag: the group has no committed offsets"))?;
     let (who, TopicPartition { topic, partition }) = (names(&group.id, most.member), &most.partition);
     let fields = json!({
         "consumer_group_id": group.id, "max_lag_consumer_id": who["consumer_id"],

@@ -80,13 +80,13 @@ pub(crate) async fn serve(call: &Call, resource: Resource) -> Answer {
         call.service.cluster_id.get_or_init(|| id);
     }
     match call.given("cluster") {
-        Some(other) if other != call.cluster_id() => Err(missing("cluster; /v3/clusters has its id")),
+        Some(other) if other != call.cluster_id() => Err(missing("cluster; get its id from /v3/clusters")),
         _ => resource(call).await,
     }
 }
 
 fn missing(what: &str) -> Failure {
-    Failure::new(NOT_FOUND, format!("there is no such {what}"))
+    Failure::new(NOT_FOUND, format!("no such {what}"))
 }
 
 /// Where a resource is under its cluster: as a path, and as a resource name.
@@ -160,7 +160,7 @@ impl Call {
             if text.len() > LIST_BYTES_MAX {
                 return Err(Failure::new(
                     crate::failure::UNPROCESSABLE,
-                    "the list is too long; ask for a part of it",
+                    "the list is too long; narrow the request",
                 ));
             }
         }

@@ -137,7 +137,7 @@ pub(super) async fn stream(call: &Call) -> Answer {
                 let taken = async { writer.take(Record::parse(&object)?).await }.await;
                 return Some((taken, Some((writer, objects, None))));
             }
-            Ok(_) => Failure::new(NOT_AUTHENTICATED, "the credentials hold no longer; sign in again"),
+            Ok(_) => Failure::new(NOT_AUTHENTICATED, "credentials expired or revoked; authenticate again"),
             Err(failure) => failure,
         };
         Some((Err(last), None))
@@ -163,7 +163,7 @@ pub(super) async fn batch(call: &Call) -> Answer {
     }
     let wrong = || {
         let message = format!(
-            "a batch has 1 to {ENTRIES_MAX} entries, each with an `id` of its own, of 1 to 80 characters"
+            "a batch must have 1 to {ENTRIES_MAX} entries, each with a unique `id` of 1 to 80 characters"
         );
         Failure::new(BAD_BATCH, message)
     };

@@ -190,8 +190,8 @@ impl Description {
             (None | Some(Format::Schema(_)), None, None, _) => Value::Null,
             _ => {
                 return Err(wrong(
-                    "give at most one of `schema` with its `type`, `schema_id` and `schema_version`; \
-                     and with BINARY, JSON or STRING neither these nor a subject",
+                    "set at most one of `schema` (with `type`), `schema_id` and `schema_version`; BINARY, \
+                     JSON and STRING allow none of these and no subject",
                 ));
             }
         };
@@ -211,7 +211,8 @@ impl Description {
 
     fn subject(&self, context: &Context, part: &str, schema: &Value) -> Result<String, Failure> {
         let name = || {
-            let why = "this strategy takes a `schema` or a `schema_id` whose record has a name; or give the `subject`";
+            let why = "this strategy requires a `schema` or `schema_id` with a named record; otherwise set \
+                 `subject`";
             record_name(schema).ok_or_else(|| Failure::new(BAD_SCHEMA, why))
         };
         match (&self.subject, self.subject_name_strategy.as_deref()) {
@@ -220,7 +221,7 @@ impl Description {
             (None, Some("RECORD_NAME")) => name(),
             (None, Some("TOPIC_RECORD_NAME")) => Ok(format!("{}-{}", context.topic, name()?)),
             _ => Err(wrong(
-                "the strategies are TOPIC_NAME, RECORD_NAME and TOPIC_RECORD_NAME",
+                "the subject name strategy must be TOPIC_NAME, RECORD_NAME or TOPIC_RECORD_NAME",
             )),
         }
     }

@@ -26,13 +26,13 @@ impl Splitter {
                     return Err(Failure::new(
                         BAD_REQUEST,
                         format!(
-                            "found `{}` outside a record; send JSON objects, one after the other",
+                            "found `{}` outside a record; send a sequence of JSON objects",
                             byte.escape_ascii()
                         ),
                     ));
                 }
                 _ if self.begun.len() >= JSON_BYTES_MAX => {
-                    return Err(Failure::new(TOO_LARGE, "a record has 8 MiB of JSON at most"));
+                    return Err(Failure::new(TOO_LARGE, "a record exceeds the limit of 8 MiB of JSON"));
                 }
                 _ if self.quoting.is_inside(byte) => {}
                 b'{' => self.depth += 1,

@@ -165,7 +165,7 @@ async fn values_with_a_schema_are_written_and_read_as_by_confluent() {
         );
         let answer = send(http, format, &topic, body).await;
         if read == "refused" {
-            assert_refused(&answer, "42203", "breaks its schema");
+            assert_refused(&answer, "42203", "schema violation");
             continue;
         }
         let id = &answer.json()["value_schema_id"];

@@ -140,7 +140,7 @@ async fn each_record_of_a_stream_is_answered_before_the_next_is_sent() {
         (r#"ARY","data":"$"}}"#, r#""error_code":400"#),
         (r#"{"partition_id":7}"#, r#""error_code":40403"#),
         ("{}", r#""offset":1"#),
-        ("[", "send JSON objects"),
+        ("[", "send a sequence of JSON objects"),
     ] {
         socket
             .write_all(format!("{:x}\r\n{chunk}\r\n", chunk.len()).as_bytes())

@@ -35,16 +35,16 @@ impl Fault {
         match self {
             Self::Type => (
                 "TYPE_MISMATCH",
-                "the type of the writer cannot be read as that of the reader",
+                "the writer's type cannot be read as the reader's type",
             ),
             Self::Name => (
                 "NAME_MISMATCH",
-                "the reader has neither the name of the writer nor an alias for it",
+                "the reader's name does not match the writer's and has no alias for it",
             ),
             Self::Size => ("FIXED_SIZE_MISMATCH", "the reader and the writer differ in size"),
             Self::Symbols => (
                 "MISSING_ENUM_SYMBOLS",
-                "the reader lacks symbols of the writer and has no default",
+                "the reader is missing enum symbols of the writer and has no default",
             ),
             Self::Branch => (
                 "MISSING_UNION_BRANCH",
@@ -52,11 +52,11 @@ impl Fault {
             ),
             Self::Default => (
                 "READER_FIELD_MISSING_DEFAULT_VALUE",
-                "a field that the writer lacks has no default in the reader",
+                "a reader field is missing from the writer and has no default",
             ),
             Self::Aliases => (
                 "NAME_MISMATCH",
-                "a field of the reader has the names of several of the writer",
+                "a reader field matches several writer fields by name or alias",
             ),
         }
     }

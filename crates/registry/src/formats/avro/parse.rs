@@ -107,7 +107,7 @@ impl<'a> Parser<'a> {
             Json::Object(_) => text(json, "type")?,
             _ => {
                 return Err(format!(
-                    "a type is a name, an object or a list, not {}",
+                    "a type must be a name, an object or an array, not {}",
                     json.glimpse()
                 ));
             }
@@ -130,7 +130,8 @@ impl<'a> Parser<'a> {
         self.bytes_of_names += name.0.len();
         if name.0.len() > MAX_NAME || self.bytes_of_names > MAX_BYTES_OF_NAMES {
             return Err(format!(
-                "a full name may have {MAX_NAME} bytes, and all together {MAX_BYTES_OF_NAMES}"
+                "names exceed the limit of {MAX_NAME} bytes per full name or {MAX_BYTES_OF_NAMES} bytes in \
+                 total"
             ));
         }
         Ok(name)
@@ -157,7 +158,7 @@ impl<'a> Parser<'a> {
         }
         let name = shortened(name);
         Err(format!(
-            "{name:?} is no valid name: use letters, digits and `_`, and begin with no digit"
+            "invalid name {name:?}: use letters, digits and `_`, and do not start with a digit"
         ))
     }
 
@@ -165,13 +166,13 @@ impl<'a> Parser<'a> {
         let (mut branches, mut seen) = (Vec::new(), HashSet::new());
         for json in list {
             if json.list().is_some() {
-                return Err(format!("a union cannot hold the union {}", json.glimpse()));
+                return Err(format!("a union cannot contain the nested union {}", json.glimpse()));
             }
             let branch = self.any(json, space)?;
             let Type { shape, naming, .. } = &self.schema.types[branch];
             let name = naming.as_ref().map_or(shape.word(), |naming| &naming.name.0);
             if !seen.insert(name.to_owned()) {
-                return Err(format!("a union holds {name} twice"));
+                return Err(format!("a union contains {name} twice"));
             }
             branches.push(branch);
         }
@@ -247,7 +248,7 @@ impl<'a> Parser<'a> {
         }
         let default = json.get("default").and_then(Json::text);
         if self.scrutiny == Scrutiny::New && default.is_some_and(|default| !seen.contains(default)) {
-            return Err(format!("the default of the enum {name} is none of its symbols"));
+            return Err(format!("the default of the enum {name} is not one of its symbols"));
         }
         let symbols = symbols.into_iter().map(str::to_owned).collect();
         Ok(Shape::Enum {
@@ -351,11 +352,11 @@ fn check_defaults(schema: &Schema) -> Result<(), String> {
                 continue;
             };
             if defaults.steps > MAX_STEPS_OF_DEFAULTS {
-                return Err(format!("the default of the field {name} is endless or too large"));
+                return Err(format!("the default of the field {name} is recursive or too large"));
             }
             let word = schema.types[*of].shape.word();
             return Err(format!(
-                "invalid default for the field {name}: {} does not fit its {word}",
+                "invalid default for the field {name}: {} does not match its type {word}",
                 default.glimpse()
             ));
         }

@@ -84,18 +84,18 @@ fn references_are_named_unless_they_are_resolved() {
 fn what_java_refuses_is_refused() {
     let table = "
         'Missing' => not defined
-        7 => a type is
+        7 => a type must be
         {'type':{'type':'int'}} => must be a string
         {'type':'array'} => \"items\" is missing
         ['int','int'] => twice
-        ['int',['long']] => cannot hold
+        ['int',['long']] => cannot contain
         X('X' size -1) => 0 or more
         X('int' size 1) => primitive
-        X('a-b.X' size 1) => no valid name
+        X('a-b.X' size 1) => invalid name
         [X('X' size 1),X('X' size 2)] => defined twice
         E('E' symbols ['A','A']) => twice
-        E('E' symbols ['1']) => no valid name
-        E('E' symbols ['A'] = 'B') => none of its symbols
+        E('E' symbols ['1']) => invalid name
+        E('E' symbols ['A'] = 'B') => not one of its symbols
         R('R') => needs \"fields\"
         R('R' fields [F('a': 'int'),F('a': 'int')]) => twice
         R('R' fields [F('a': 'int','order':'up')]) => order

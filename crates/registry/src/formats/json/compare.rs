@@ -93,7 +93,7 @@ impl<'a> Comparison<'a> {
                     self.fault(
                         kind,
                         &[Name("pattern")],
-                        "the reader has a pattern that the writer has not",
+                        "the reader has a pattern that the writer does not",
                     );
                 }
             }
@@ -108,7 +108,7 @@ impl<'a> Comparison<'a> {
                     self.fault(
                         "NOT_TYPE_EXTENDED",
                         &[Name("not")],
-                        "the reader rules out more than the writer",
+                        "the reader excludes more than the writer",
                     );
                 }
             }
@@ -131,7 +131,7 @@ impl<'a> Comparison<'a> {
             _ => self.fault(
                 "TYPE_CHANGED",
                 &[],
-                "the type of the reader does not take in that of the writer",
+                "the reader's type does not accept the writer's type",
             ),
         }
     }
@@ -176,14 +176,14 @@ impl<'a> Comparison<'a> {
             self.fault(
                 kind,
                 &[Name("multipleOf")],
-                "not all numbers of the writer are such multiples",
+                "the writer allows numbers that the reader's multipleOf rejects",
             );
         }
         if ours.is_integer && !theirs.is_integer {
             self.fault(
                 "TYPE_NARROWED",
                 &[],
-                "the reader takes integers, and the writer has any number",
+                "the reader accepts only integers, but the writer allows any number",
             );
         }
     }
@@ -195,7 +195,7 @@ impl<'a> Comparison<'a> {
             } else {
                 "ENUM_ARRAY_CHANGED"
             };
-            self.fault(kind, &[Name(keyword)], "the reader lacks values of the writer");
+            self.fault(kind, &[Name(keyword)], "the reader is missing values that the writer allows");
         }
     }
 
@@ -226,7 +226,7 @@ impl<'a> Comparison<'a> {
             );
         }
         if self.matched(our_parts, their_parts) < our_parts.len().min(their_parts.len()) {
-            let why = "not every part of the writer has a part of the reader to itself that accepts it";
+            let why = "not every subschema of the writer has its own compatible subschema in the reader";
             self.fault("COMBINED_TYPE_SUBSCHEMAS_CHANGED", &[], why);
         }
     }

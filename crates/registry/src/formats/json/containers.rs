@@ -23,7 +23,7 @@ impl<'a> Comparison<'a> {
                 .get(name)
                 .filter(|_| theirs.properties.contains_key(name));
             if declared.is_some_and(|property| !has_default(self.reader, *property)) {
-                let why = "the reader requires, without a default, what the writer may leave out";
+                let why = "the reader requires a property that is optional in the writer and has no default";
                 self.fault("REQUIRED_ATTRIBUTE_ADDED", &[Name("required"), Name(name)], why);
             }
         }
@@ -70,7 +70,7 @@ impl<'a> Comparison<'a> {
         self.added(("PROPERTY", kind), read, rest, &steps);
         let was_required = theirs.required.contains(name);
         if !is_open && is_required && !was_required && !has_default(self.reader, read) {
-            let why = "the reader requires, without a default, what the writer has not";
+            let why = "the reader requires a property that is missing from the writer and has no default";
             self.fault("REQUIRED_PROPERTY_ADDED_TO_UNOPEN_CONTENT_MODEL", &steps, why);
         }
     }
@@ -79,7 +79,7 @@ impl<'a> Comparison<'a> {
     fn added(&mut self, (what, if_open): (&str, &str), read: usize, rest: Rest, steps: &[Step<'a>]) {
         match rest {
             Rest::Open if !matches!(self.reader[followed(self.reader, read)].kind, Kind::Anything) => {
-                let why = "the reader has a type where the open content model of the writer allows anything";
+                let why = "the reader has a type where the writer's open content model allows anything";
                 self.fault(if_open, steps, why);
             }
             Rest::Only(written) if !self.fits(read, written) => {
@@ -88,7 +88,7 @@ impl<'a> Comparison<'a> {
                 self.fault(
                     &kind,
                     steps,
-                    "the reader does not accept all that the writer allows there",
+                    "the reader does not accept everything that the writer allows there",
                 );
             }
             _ => {}
@@ -103,7 +103,7 @@ impl<'a> Comparison<'a> {
                 self.fault(
                     &kind,
                     steps,
-                    "the writer has what the closed content model of the reader forbids",
+                    "the writer has a property or item that the reader's closed content model forbids",
                 );
             }
             Rest::Only(read) if !self.fits(read, written) => {
@@ -112,7 +112,7 @@ impl<'a> Comparison<'a> {
                 self.fault(
                     &kind,
                     steps,
-                    "the writer has what the reader does not allow there",
+                    "the writer has a property or item that the reader does not allow there",
                 );
             }
             _ => {}
@@ -141,7 +141,8 @@ impl<'a> Comparison<'a> {
                 Some(true) => return Rest::Only(*schema),
                 Some(false) => {}
                 None => {
-                    let why = "a pattern that looks around, refers back or is very large cannot be matched";
+                    let why = "a pattern with lookaround or backreferences, or a very large one, cannot be \
+                         evaluated";
                     self.fault(
                         "PATTERN_UNSUPPORTED",
                         &[Name("patternProperties"), Name(pattern)],
@@ -177,7 +178,7 @@ impl<'a> Comparison<'a> {
     }
 
     fn dependencies(&mut self, ours: &'a Object, theirs: &'a Object) {
-        let why = "the reader has a dependency that the writer has not";
+        let why = "the reader has a dependency that the writer does not";
         for (name, needed) in &ours.dependent_names {
             let kind = match theirs.dependent_names.get(name) {
                 None => "DEPENDENCY_ARRAY_ADDED",
@@ -203,7 +204,7 @@ impl<'a> Comparison<'a> {
                 self.fault(
                     "SCHEMA_ADDED",
                     &[Name("items")],
-                    "the reader has a schema for all items, the writer not",
+                    "the reader has a schema for all items, but the writer does not",
                 );
             }
             (None, _) => {}

@@ -92,7 +92,7 @@ pub(super) fn nodes<'a>(
     let is_endless = |place| matches!(nodes[followed(&nodes, place)].kind, Kind::Ref(_));
     if scrutiny == Scrutiny::New && (0..nodes.len()).any(is_endless) {
         return Err(format!(
-            "a $ref must lead to a schema, by way of {MAX_HOPS} others at most"
+            "a $ref must resolve to a schema through at most {MAX_HOPS} other references"
         ));
     }
     Ok(nodes)
@@ -315,7 +315,7 @@ impl<'a> Loader<'a, '_> {
         let mut limits = Vec::new();
         for keyword in keywords {
             limits.extend(
-                self.read(keyword, "a whole number, 0 or more", read)?
+                self.read(keyword, "a non-negative integer", read)?
                     .map(|count| (*keyword, count)),
             );
         }

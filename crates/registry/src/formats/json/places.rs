@@ -83,7 +83,7 @@ impl<'a> Places<'a> {
     fn open(&mut self, new: Scope<'a>) -> Result<usize, String> {
         if new.url.len() > MAX_URL || self.scopes.len() >= MAX_NAMED {
             return Err(format!(
-                "a schema may have {MAX_NAMED} ids of {MAX_URL} bytes at most"
+                "the schema exceeds the limit of {MAX_NAMED} ids or {MAX_URL} bytes per id"
             ));
         }
         let scope = self.scopes.len();
@@ -161,7 +161,8 @@ impl<'a> Places<'a> {
         found.ok_or_else(|| {
             let reference = shortened(reference);
             format!(
-                "the $ref {reference:?} leads nowhere: nothing is fetched, so name it among the references"
+                "cannot resolve $ref {reference:?}: remote schemas are not fetched, so add it to the \
+                 references"
             )
         })
     }

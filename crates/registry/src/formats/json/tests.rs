@@ -45,14 +45,14 @@ fn malformed_keywords_and_refs_to_nowhere_are_refused() {
         {'type':'record'} => \"type\" must be
         {'properties':{'a':1}} => must be an object
         {'required':true} => list of names
-        {'minLength':-1} => whole number
+        {'minLength':-1} => non-negative integer
         {'multipleOf':0} => above 0
         {'exclusiveMinimum':true} => a number
         {'oneOf':{}} => list of schemas
-        {'$ref':'#'} => must lead to a schema
-        {'$ref':'#/definitions/a'} => leads nowhere
-        {'$ref':'file:///etc/passwd'} => nothing is fetched
-        {'if':{'$ref':'http://127.0.0.1:1/a.json'}} => nothing is fetched",
+        {'$ref':'#'} => must resolve to a schema
+        {'$ref':'#/definitions/a'} => cannot resolve
+        {'$ref':'file:///etc/passwd'} => remote schemas are not fetched
+        {'if':{'$ref':'http://127.0.0.1:1/a.json'}} => remote schemas are not fetched",
     );
 }
 

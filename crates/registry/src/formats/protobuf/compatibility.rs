@@ -16,36 +16,36 @@ type Fault = (&'static str, &'static str);
 
 const PACKAGE: Fault = (
     "PACKAGE_CHANGED",
-    "The reader and the writer differ in the package",
+    "The reader and the writer have different packages",
 );
-const MESSAGE_REMOVED: Fault = ("MESSAGE_REMOVED", "The reader lacks the writer's message");
+const MESSAGE_REMOVED: Fault = ("MESSAGE_REMOVED", "The reader is missing the writer's message");
 const KIND: Fault = (
     "FIELD_KIND_CHANGED",
-    "The reader and the writer differ in which of scalar, map and message is the field",
+    "The reader and the writer have different field kinds (scalar, map or message)",
 );
 const SCALAR_KIND: Fault = (
     "FIELD_SCALAR_KIND_CHANGED",
-    "The reader and the writer differ in the encoding of the scalar",
+    "The reader and the writer have different scalar encodings",
 );
 const NAMED_TYPE: Fault = (
     "FIELD_NAMED_TYPE_CHANGED",
-    "The reader and the writer differ in the message type of the field",
+    "The reader and the writer have different message types for the field",
 );
 const LABEL: Fault = (
     "FIELD_NUMERIC_LABEL_CHANGED",
-    "The reader and the writer differ in the label of the number",
+    "The reader and the writer have different labels for the numeric field",
 );
 const REQUIRED_ADDED: Fault = (
     "REQUIRED_FIELD_ADDED",
-    "The writer lacks the reader's required field",
+    "The writer is missing the reader's required field",
 );
 const REQUIRED_REMOVED: Fault = (
     "REQUIRED_FIELD_REMOVED",
-    "The reader lacks the writer's required field",
+    "The reader is missing the writer's required field",
 );
 const MEMBER_REMOVED: Fault = (
     "ONEOF_FIELD_REMOVED",
-    "The reader lacks the field of the writer's oneof",
+    "The reader is missing a field of the writer's oneof",
 );
 const SEVERAL_MOVED: Fault = (
     "MULTIPLE_FIELDS_MOVED_TO_ONEOF",
@@ -53,9 +53,9 @@ const SEVERAL_MOVED: Fault = (
 );
 const MOVED_TO_EXISTING: Fault = (
     "FIELD_MOVED_TO_EXISTING_ONEOF",
-    "The writer may set together what the reader has in the oneof",
+    "The writer can set several fields that the reader has in the oneof",
 );
-const TOO_LARGE: Fault = ("TOO_COMPLEX", "There is too much to compare");
+const TOO_LARGE: Fault = ("TOO_COMPLEX", "The schemas are too large to compare");
 
 struct Pair {
     writer: MessageDescriptor,

@@ -242,7 +242,7 @@ impl Printer {
             let oneof = message
                 .oneof_decl
                 .get(index as usize)
-                .ok_or("a field is of a oneof that is not there")?;
+                .ok_or("a field refers to a oneof that does not exist")?;
             oneofs += &block(
                 &format!("oneof {}", oneof.name()),
                 &[self.statements(options!(oneof))?, members],

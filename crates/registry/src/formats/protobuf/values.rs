@@ -28,7 +28,7 @@ impl Literal {
                 fields(&mut rest, 0)
             };
             return value.filter(|_| rest.is_empty()).ok_or_else(|| {
-                format!("the value of an option is no message, or nests deeper than {NESTING_MAX}")
+                format!("an option value is not a valid message, or nests deeper than {NESTING_MAX}")
             });
         }
         let word = (option.identifier_value.clone())
