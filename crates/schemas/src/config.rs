@@ -6,15 +6,15 @@ use std::time::Duration;
 
 use client::{SettingError, SettingTarget};
 
-/// Under which subject the schema of a key or a value is kept.
+/// How the subject for a key or value schema is named.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SubjectNameStrategy {
-    /// `TOPIC-key` or `TOPIC-value`: a topic has one type.
+    /// `TOPIC-key` or `TOPIC-value`: one type per topic.
     #[default]
     Topic,
-    /// The full name of the record or the message, or the `title` of a JSON schema.
+    /// The fully qualified record or message name, or the `title` of a JSON schema.
     Record,
-    /// `TOPIC-NAME`, with that name.
+    /// `TOPIC-NAME`, where `NAME` is as for `Record`.
     TopicRecord,
 }
 
@@ -38,9 +38,9 @@ macro_rules! from_text {
 }
 
 from_text! {
-    String, "a text", |text| Some(text.to_owned());
+    String, "a string", |text| Some(text.to_owned());
     bool, "`true` or `false`", |text| text.to_ascii_lowercase().parse().ok();
-    u32, "a number of at least 0", |text| text.parse().ok();
+    u32, "a non-negative integer", |text| text.parse().ok();
     Duration, "a number of milliseconds", |text| text.parse().ok().map(Duration::from_millis);
     Option<Duration>, "a number of seconds, or -1", |text| match text {
         "-1" => Some(None),
@@ -60,13 +60,13 @@ const PREFIX: &str = "schema.registry.";
 
 macro_rules! settings {
     ($($(#[$doc:meta])* $name:literal $field:ident: $type:ty = $default:expr;)*) => {
-        /// The settings of a [`Registry`](crate::Registry): by builder, by field, or by name with
-        /// [`RegistryConfig::set`].
+        /// The configuration of a [`Registry`](crate::Registry). Use the builder methods, the fields, or keys
+        /// with [`RegistryConfig::set`].
         #[derive(Clone)]
         pub struct RegistryConfig {
             $($(#[$doc])* #[doc = concat!("\n\n`", $name, "`")] pub $field: $type,)*
-            /// Kafka's `ssl.*` settings for `https:`, which are named `schema.registry.ssl.*` here. Without a truststore
-            /// the system's authorities count.
+            /// Kafka's `ssl.*` keys for `https:` URLs, named `schema.registry.ssl.*` here. Without a
+            /// truststore, the system's certificate authorities are trusted.
             pub ssl: BTreeMap<String, String>,
         }
 
@@ -84,7 +84,7 @@ macro_rules! settings {
                 self
             })*
 
-            /// Sets one setting by its name, which may have `schema.registry.` before it.
+            /// Sets one key, which may be prefixed with `schema.registry.`.
             pub fn set(&mut self, key: &str, value: &str) -> Result<(), SettingError> {
                 $(if is_named(key, $name) {
                     self.$field = FromText::from_text(value.trim()).ok_or_else(|| SettingError::Value {
@@ -121,49 +121,53 @@ fn of_ssl(key: &str) -> Option<&str> {
 }
 
 settings! {
-    /// `http[s]://[user:password@]host[:port][/path]`, or several separated by commas, of which the last that answered
-    /// is asked first. `mock://NAME` is a registry in memory, the same for all in the process who give that name.
+    /// Comma-separated URLs of the form `http[s]://[user:password@]host[:port][/path]`. The last one that
+    /// responded is tried first. `mock://NAME` is an in-memory registry, shared by name within the process.
     "schema.registry.url" url: String = String::new();
-    /// `user:password`, for the URLs that have none.
+    /// `user:password`, for URLs without credentials.
     "basic.auth.user.info" basic_auth_user_info: String = String::new();
-    /// `URL` or `USER_INFO`, and not needed: what is given is used.
+    /// `URL` or `USER_INFO`. Optional: whichever credentials are set are used.
     "basic.auth.credentials.source" basic_auth_credentials_source: String = String::new();
-    /// A token to send in place of user and password.
+    /// A bearer token to send instead of a user and password.
     "bearer.auth.token" bearer_auth_token: String = String::new();
-    /// `STATIC_TOKEN`, and not needed.
+    /// `STATIC_TOKEN`. Optional.
     "bearer.auth.credentials.source" bearer_auth_credentials_source: String = String::new();
-    /// Which registry of Confluent Cloud is meant.
+    /// The logical cluster id of the registry in Confluent Cloud.
     "bearer.auth.logical.cluster" bearer_auth_logical_cluster: String = String::new();
-    /// The identity pool of Confluent Cloud.
+    /// The identity pool id in Confluent Cloud.
     "bearer.auth.identity.pool.id" bearer_auth_identity_pool_id: String = String::new();
-    /// Whether a schema that is written is registered. If not, it has to be there. On by default.
+    /// Whether to register schemas on serialization. If disabled, they must already be registered. Default:
+    /// true.
     "auto.register.schemas" auto_register_schemas: bool = true;
-    /// Whether records are written in the subject's latest schema. Counts only without `auto.register.schemas`.
+    /// Whether to serialize with the subject's latest schema. Applies only if `auto.register.schemas` is
+    /// false.
     "use.latest.version" use_latest_version: bool = false;
-    /// After how long the latest schema is asked for again; by default never.
+    /// How long the latest schema is cached. Default: indefinitely.
     "latest.cache.ttl.sec" latest_cache_ttl: Option<Duration> = None;
-    /// Whether the registry is to bring schemas into a normal form before it compares them.
+    /// Whether the registry normalizes schemas before comparing them.
     "normalize.schemas" normalize_schemas: bool = false;
-    /// The subjects of keys.
+    /// The subject name strategy for keys.
     "key.subject.name.strategy" key_subject_name_strategy: SubjectNameStrategy = SubjectNameStrategy::Topic;
-    /// The subjects of values.
+    /// The subject name strategy for values.
     "value.subject.name.strategy" value_subject_name_strategy: SubjectNameStrategy = SubjectNameStrategy::Topic;
-    /// Whether JSON that is read is validated by the schema that it names. What is written always is.
+    /// Whether to validate JSON against its writer schema on deserialization. It is always validated on
+    /// serialization.
     "json.fail.invalid.schema" json_fail_invalid_schema: bool = false;
-    /// How many schemas are kept for reading, and how many for writing: 1000 by default, and 16 at least.
+    /// The capacity of each of the two schema caches, for reading and for writing. Default: 1000; minimum:
+    /// 16.
     "max.schemas.per.subject" cache_capacity: u32 = 1000;
-    /// How long connecting may take; a minute by default.
+    /// The connection timeout. Default: 1 minute.
     "http.connect.timeout.ms" connect_timeout: Duration = Duration::from_secs(60);
-    /// How long a whole answer may take; a minute by default. But for the look-up of names, no call takes longer than both timeouts together, with all
-    /// its requests, URLs and retries.
+    /// The timeout for a complete response. Default: 1 minute. Apart from DNS lookups, no call takes longer
+    /// than the sum of both timeouts, including all its requests, URLs and retries.
     "http.read.timeout.ms" read_timeout: Duration = Duration::from_secs(60);
-    /// How often the URLs are gone through again when none answers; 3 by default.
+    /// How many times all URLs are retried when none responds. Default: 3.
     "max.retries" max_retries: u32 = 3;
-    /// The pause before that; a second by default.
+    /// The wait before each retry. Default: 1 second.
     "retries.wait.ms" retries_wait: Duration = Duration::from_secs(1);
 }
 
-/// Shows nothing: URLs, too, may hold passwords.
+/// Prints no fields, because even URLs may contain passwords.
 impl fmt::Debug for RegistryConfig {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("RegistryConfig").finish_non_exhaustive()

@@ -2,33 +2,34 @@
 
 use client::SerdeError;
 
-/// Why a call to a registry failed.
+/// An error from a schema registry call.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RegistryError {
-    /// The settings cannot be used.
+    /// The configuration is invalid.
     #[error("{0}")]
     Config(String),
-    /// None of the URLs gave an answer that can be read, in time.
-    #[error("the schema registry is not available: {0}")]
+    /// No URL returned a valid response before the timeout.
+    #[error("schema registry unavailable: {0}")]
     Unavailable(String),
-    /// The registry said no.
-    #[error("the schema registry refuses: {message} (error {code})")]
+    /// The registry rejected the request.
+    #[error("schema registry rejected the request: {message} (error {code})")]
     Refused {
-        /// The status of HTTP.
+        /// The HTTP status code.
         status: u16,
-        /// The registry's own code, such as 40401 for a subject that it does not have; the status where it gave none.
+        /// The registry's error code, such as 40401 for an unknown subject, or the HTTP status if it sent
+        /// none.
         code: i64,
-        /// Its words.
+        /// The registry's error message.
         message: String,
     },
-    /// A schema that cannot be used.
+    /// The schema is invalid or unusable.
     #[error("{0}")]
     Schema(String),
 }
 
 impl RegistryError {
-    /// Whether the registry has no such subject, version, schema or setting. A bare 404 is not that: it comes of a wrong
-    /// URL.
+    /// Whether the subject, version, schema or configuration was not found. False for a plain HTTP 404, which
+    /// indicates a wrong URL.
     pub fn is_not_found(&self) -> bool {
         matches!(
             self,
@@ -53,7 +54,8 @@ impl RegistryError {
     }
 }
 
-/// A refused login is [`SerdeError::Unavailable`]: whoever skips invalid records must not skip all of them for it.
+/// An authentication failure maps to [`SerdeError::Unavailable`], so that an application that skips invalid
+/// records does not skip all of them.
 impl From<RegistryError> for SerdeError {
     fn from(error: RegistryError) -> SerdeError {
         if error.is_lasting() {

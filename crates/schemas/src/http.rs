@@ -87,7 +87,7 @@ impl Http {
                 tracing::debug!(
                     address = endpoint.address,
                     failure,
-                    "a schema registry does not answer"
+                    "schema registry request failed"
                 );
                 failures.push(format!("{}: {failure}", endpoint.address));
             }
@@ -142,7 +142,7 @@ impl Endpoint {
             address: url.address(),
             prefix: prefix.trim_end_matches('/').to_owned(),
             client: Client::new(url, options, tls)
-                .map_err(|error| wrong(format!("for the schema registry: {error}")))?,
+                .map_err(|error| wrong(format!("schema registry client: {error}")))?,
         })
     }
 
@@ -166,7 +166,7 @@ fn headers(user_of_url: &str, config: &RegistryConfig) -> Result<Headers, Regist
         ("", "") => String::new(),
         (user, "") => format!("Basic {}", STANDARD.encode(user)),
         ("", token) => format!("Bearer {token}"),
-        _ => return Err(wrong("give a user and a password or bearer.auth.token, not both")),
+        _ => return Err(wrong("set either basic authentication credentials or bearer.auth.token, not both")),
     };
     let all = [
         ("Authorization", &authorization),
@@ -174,7 +174,7 @@ fn headers(user_of_url: &str, config: &RegistryConfig) -> Result<Headers, Regist
         ("Confluent-Identity-Pool-Id", &config.bearer_auth_identity_pool_id),
     ];
     Headers::new(all.into_iter().filter(|(_, value)| !value.is_empty()))
-        .ok_or_else(|| wrong("the settings of bearer.auth must be one line each"))
+        .ok_or_else(|| wrong("bearer.auth.* values must be a single line"))
 }
 
 fn left_until(deadline: Instant) -> Duration {

@@ -15,7 +15,8 @@ use crate::protocol::SchemaType;
 
 /// A type that has a JSON schema.
 pub trait JsonSchemaType {
-    /// The schema, of draft 7 unless its `$schema` says otherwise; asked for once, and always the same.
+    /// Returns the schema, which is draft 7 unless `$schema` says otherwise. Called once; it must always
+    /// return the same schema.
     fn schema() -> Definition;
 }
 
@@ -25,10 +26,11 @@ impl<T: JsonSchemaType + ?Sized> JsonSchemaType for &T {
     }
 }
 
-/// A key or a value in JSON, with the id of its schema before it.
+/// A JSON key or value, prefixed with its schema id.
 ///
-/// It is validated when it is written, and with `json.fail.invalid.schema` when it is read; each costs a parse into a
-/// tree. Reading needs no schema of the type: `JsonSchema<serde_json::Value>` reads anything.
+/// It is validated on serialization and, with `json.fail.invalid.schema`, on deserialization; each validation
+/// parses it into a tree. Deserialization needs no schema for `T`: `JsonSchema<serde_json::Value>` reads any
+/// value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct JsonSchema<T>(pub T);
 
@@ -61,7 +63,7 @@ impl Rules {
             }
             options.build(&self.root).map_err(|error| error.to_string())
         });
-        let unusable = |error| SerdeError::Invalid(format!("its schema cannot be used: {error}"));
+        let unusable = |error| SerdeError::Invalid(format!("unusable schema: {error}"));
         let value: Value = serde_json::from_slice(payload).map_err(SerdeError::invalid)?;
         validator
             .as_ref()
@@ -70,7 +72,7 @@ impl Rules {
             .map_err(|error| {
                 // Without the value, which would end up in logs.
                 SerdeError::Invalid(format!(
-                    "it breaks its schema at `{}`: {}",
+                    "schema violation at `{}`: {}",
                     error.instance_path(),
                     error.masked()
                 ))
@@ -107,7 +109,7 @@ pub(crate) fn referred<'a>(
         .filter(|(name, _)| is_meant(name))
         .max_by_key(|(name, _)| name.len());
     let (_, text) =
-        meant.ok_or("it is not among the references of the schema, and nothing else is fetched")?;
+        meant.ok_or("not among the schema's references; remote schemas are not fetched")?;
     Ok(text)
 }
 

@@ -25,9 +25,9 @@ struct State {
 /// The registry's code, whose first three digits are the status, and its words.
 type Refusal = (u16, &'static str);
 
-const NO_SUBJECT: Refusal = (40401, "there is no such subject");
-const NO_VERSION: Refusal = (40402, "there is no such version");
-const NO_SCHEMA: Refusal = (40403, "there is no such schema");
+const NO_SUBJECT: Refusal = (40401, "subject not found");
+const NO_VERSION: Refusal = (40402, "version not found");
+const NO_SCHEMA: Refusal = (40403, "schema not found");
 
 impl Memory {
     /// The one of a name, which lives as long as the process.
@@ -54,7 +54,7 @@ impl State {
         let path: Vec<String> = path.split('/').skip(1).map(unescape).collect();
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
         let schema =
-            || serde_json::from_str::<Schema>(request.body).map_err(|_| (42201, "that is no schema"));
+            || serde_json::from_str::<Schema>(request.body).map_err(|_| (42201, "invalid schema"));
         let how = if query.contains("permanent=true") {
             Deletion::Permanent
         } else {
@@ -104,7 +104,7 @@ impl State {
             _ => {
                 return Err((
                     50100,
-                    "a registry in memory does not judge compatibility; ask a real one",
+                    "the in-memory registry does not check compatibility; use a real registry",
                 ));
             }
         })
@@ -142,7 +142,7 @@ impl State {
                 self.schemas.push(schema.clone());
                 self.schemas.len() - 1
             });
-        let id = i32::try_from(index + 1).map_err(|_| (50001, "no id is left"))?;
+        let id = i32::try_from(index + 1).map_err(|_| (50001, "schema ids exhausted"))?;
         let version = self
             .of(subject, "deleted=true")
             .last()
@@ -163,7 +163,7 @@ impl State {
         let is_meant =
             |it: &Registered| it.subject == subject && version.is_none_or(|number| number == it.version);
         if how == Deletion::Permanent && self.of(subject, "").any(is_meant) {
-            return Err((42205, "delete it softly first"));
+            return Err((42205, "a soft delete is required before a permanent delete"));
         }
         let mut deleted = Vec::new();
         self.versions.retain_mut(|(it, is_deleted)| {

@@ -12,7 +12,7 @@ use crate::error::RegistryError;
 use crate::http::{Http, Request, escape, excerpt};
 use crate::memory::Memory;
 
-/// The language of a schema.
+/// The format of a schema.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "UPPERCASE")]
 pub enum SchemaType {
@@ -25,27 +25,28 @@ pub enum SchemaType {
     Json,
 }
 
-/// A schema that another one uses.
+/// A reference from one schema to another.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reference {
-    /// What the other calls it: the full name of an Avro type, the path of an import, the URL of a `$ref`.
+    /// The name used by the referring schema: the full name of an Avro type, an import path, or the URL of a
+    /// `$ref`.
     pub name: String,
-    /// Its subject.
+    /// The subject of the referenced schema.
     pub subject: String,
-    /// Its version there.
+    /// The version of the referenced schema.
     pub version: i32,
 }
 
-/// A schema as a registry keeps it.
+/// A schema as stored in a registry.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schema {
-    /// Its language.
+    /// The schema type.
     #[serde(rename = "schemaType", default, deserialize_with = "or_default")]
     pub schema_type: SchemaType,
-    /// Its text.
+    /// The schema text.
     #[serde(rename = "schema")]
     pub text: String,
-    /// The schemas that it uses.
+    /// The schemas that it references.
     #[serde(
         default,
         deserialize_with = "or_default",
@@ -59,7 +60,7 @@ fn or_default<'de, D: Deserializer<'de>, T: Deserialize<'de> + Default>(from: D)
 }
 
 impl Schema {
-    /// One without references.
+    /// Creates a schema without references.
     pub fn new(schema_type: SchemaType, text: impl Into<String>) -> Schema {
         Schema {
             schema_type,
@@ -76,19 +77,19 @@ pub struct Registered {
     pub subject: String,
     /// The version, from 1.
     pub version: i32,
-    /// What records call the schema, whatever its subject.
+    /// The schema id that records carry, independent of the subject.
     pub id: i32,
     /// The schema.
     #[serde(flatten)]
     pub schema: Schema,
 }
 
-/// Which version of a subject.
+/// Selects a version of a subject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Version {
-    /// The newest.
+    /// The latest version.
     Latest,
-    /// That of a number.
+    /// A specific version number.
     Number(i32),
 }
 
@@ -101,42 +102,42 @@ impl fmt::Display for Version {
     }
 }
 
-/// What a registry demands of a new version.
+/// The compatibility level that a new version must meet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum Compatibility {
-    /// Nothing.
+    /// No compatibility check.
     None,
-    /// It reads what the last one wrote.
+    /// The new schema can read data written with the latest version.
     Backward,
-    /// It reads what all earlier ones wrote.
+    /// The new schema can read data written with all earlier versions.
     BackwardTransitive,
-    /// The last one reads what it writes.
+    /// The latest version can read data written with the new schema.
     Forward,
-    /// All earlier ones read what it writes.
+    /// All earlier versions can read data written with the new schema.
     ForwardTransitive,
-    /// Both ways, with the last one.
+    /// Backward and forward compatible with the latest version.
     Full,
-    /// Both ways, with all earlier ones.
+    /// Backward and forward compatible with all earlier versions.
     FullTransitive,
 }
 
-/// Whether a schema could be the next version.
+/// The result of a compatibility check.
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 pub struct Verdict {
-    /// Whether it could.
+    /// Whether the schema is compatible.
     pub is_compatible: bool,
-    /// Why not, where the registry says so.
+    /// The incompatibilities, if the registry reports them.
     #[serde(default, deserialize_with = "or_default")]
     pub messages: Vec<String>,
 }
 
-/// How thoroughly to delete.
+/// Soft or permanent deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Deletion {
-    /// The id stays, so that records can still be read.
+    /// A soft delete: the schema id remains, so existing records can still be read.
     Soft,
-    /// For good; a registry does that only after a soft deletion.
+    /// A hard delete, which requires a prior soft delete.
     Permanent,
 }
 
@@ -167,7 +168,7 @@ impl Call<'_> {
         let bare = path.split('?').next().unwrap_or_default();
         if bare.contains("//") || bare.ends_with('/') {
             return Err(RegistryError::Schema(
-                "the name of a subject cannot be empty".to_owned(),
+                "the subject name must not be empty".to_owned(),
             ));
         }
         let body = &body.map(|body| body.to_string()).unwrap_or_default();
@@ -179,7 +180,7 @@ impl Call<'_> {
         if (200..300).contains(&answer.status) {
             return serde_json::from_slice(&answer.body).map_err(|error| {
                 let error = excerpt(error.to_string().as_bytes());
-                RegistryError::Unavailable(format!("its answer to {method} {path} cannot be read: {error}"))
+                RegistryError::Unavailable(format!("invalid response to {method} {path}: {error}"))
             });
         }
         let said: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
@@ -194,7 +195,7 @@ impl Call<'_> {
     /// A value of an answer that is an object.
     pub(crate) fn field<T: DeserializeOwned>(answer: &Value, name: &str) -> Result<T, RegistryError> {
         T::deserialize(&answer[name])
-            .map_err(|_| RegistryError::Unavailable(format!("its answer has no `{name}`")))
+            .map_err(|_| RegistryError::Unavailable(format!("the response is missing `{name}`")))
     }
 
     pub(crate) fn register(&self, subject: &str, schema: &Schema) -> Result<i32, RegistryError> {

@@ -26,11 +26,11 @@ const STACK: usize = 16 << 20;
 
 type Job = Box<dyn FnOnce() + Send>;
 
-/// A client of a schema registry that speaks Confluent's protocol. Cheap to clone; clones share their caches and their
-/// thread, which ends with the last of them.
+/// A client for any schema registry with Confluent's REST API. Cheap to clone; clones share their caches and
+/// background thread, which stops when the last clone is dropped.
 ///
-/// Its futures need no runtime. One that is dropped may have reached the registry. The methods here ask every time; only
-/// the formats keep answers.
+/// Its futures need no async runtime. A dropped future's request may still reach the registry. These methods
+/// always send a request; only the serializers and deserializers use the caches.
 #[derive(Clone)]
 pub struct Registry {
     shared: Arc<(Backend, RegistryConfig)>,
@@ -47,12 +47,13 @@ impl fmt::Debug for Registry {
 }
 
 impl Registry {
-    /// A client with the default settings; see [`RegistryConfig::url`](RegistryConfig#structfield.url).
+    /// Creates a client with the default configuration; see
+    /// [`RegistryConfig::url`](RegistryConfig#structfield.url).
     pub fn of(url: &str) -> Result<Registry, RegistryError> {
         Registry::new(RegistryConfig::default().url(url))
     }
 
-    /// A client; reads its certificates now, and connects when it is first used.
+    /// Creates a client. Certificates are loaded immediately; it connects on first use.
     pub fn new(config: RegistryConfig) -> Result<Registry, RegistryError> {
         if let Some(name) = config.url.strip_prefix("mock://") {
             return Ok(Registry::on(Backend::Memory(Memory::named(name)), config, None));
@@ -63,12 +64,12 @@ impl Registry {
             .name("schema-registry".to_owned())
             .stack_size(STACK);
         let started = thread.spawn(move || waiting.into_iter().for_each(|job| job()));
-        started.map_err(|error| RegistryError::Unavailable(format!("no thread to ask it: {error}")))?;
+        started.map_err(|error| RegistryError::Unavailable(format!("cannot start a thread: {error}")))?;
         Ok(Registry::on(backend, config, Some(jobs)))
     }
 
-    /// An empty registry in memory that nobody else has, for tests. Like `mock://NAME`, it answers at once, takes every
-    /// schema, tells them apart by their text, and does not judge compatibility.
+    /// Creates an empty, private in-memory registry for tests. Like `mock://NAME`, it responds immediately,
+    /// accepts every schema, compares schemas by their text, and does not check compatibility.
     pub fn in_memory() -> Registry {
         Registry::on(
             Backend::Memory(Memory::default()),
@@ -86,12 +87,13 @@ impl Registry {
         }
     }
 
-    /// Resources with this registry, for [`client::Client::with_resources`] and for streams.
+    /// Returns resources that contain this registry, for [`client::Client::with_resources`] and for streams
+    /// applications.
     pub fn resources(&self) -> Resources {
         Resources::default().with(self.clone())
     }
 
-    /// The settings it was made with.
+    /// Returns the client's configuration.
     pub fn config(&self) -> &RegistryConfig {
         &self.shared.1
     }
@@ -120,7 +122,7 @@ impl Registry {
             };
             let broken = |_| {
                 Err(RegistryError::Schema(
-                    "a parser broke down on the schema".to_owned(),
+                    "the schema parser panicked".to_owned(),
                 ))
             };
             done.tell(catch_unwind(AssertUnwindSafe(|| work(&call))).unwrap_or_else(broken));
@@ -152,18 +154,18 @@ impl Registry {
         self.call(move |call| call.ask(method, &path, body)).await
     }
 
-    /// The names of all subjects.
+    /// Lists all subjects.
     pub async fn subjects(&self) -> Result<Vec<String>, RegistryError> {
         self.ask("GET", "/subjects".to_owned(), None).await
     }
 
-    /// The numbers of a subject's versions.
+    /// Lists the version numbers of a subject.
     pub async fn versions(&self, subject: &str) -> Result<Vec<i32>, RegistryError> {
         self.ask("GET", format!("{}/versions", subject_path(subject)), None)
             .await
     }
 
-    /// One version of a subject.
+    /// Returns one version of a subject.
     pub async fn version(&self, subject: &str, version: Version) -> Result<Registered, RegistryError> {
         self.ask(
             "GET",
@@ -173,19 +175,19 @@ impl Registry {
         .await
     }
 
-    /// The schema of an id.
+    /// Returns the schema with this id.
     pub async fn schema(&self, id: i32) -> Result<Schema, RegistryError> {
         self.ask("GET", format!("/schemas/ids/{id}"), None).await
     }
 
-    /// Makes a schema the next version of a subject, unless it is one already, and gives its id. One that is not
-    /// compatible is refused with status 409.
+    /// Registers a schema under a subject, unless it is already registered there, and returns its id. An
+    /// incompatible schema is rejected with status 409.
     pub async fn register(&self, subject: &str, schema: &Schema) -> Result<i32, RegistryError> {
         let (subject, schema) = (subject.to_owned(), schema.clone());
         self.call(move |call| call.register(&subject, &schema)).await
     }
 
-    /// The version that a schema is of a subject, if it is one.
+    /// Returns the version under which a schema is registered in a subject, if any.
     pub async fn lookup(&self, subject: &str, schema: &Schema) -> Result<Option<Registered>, RegistryError> {
         let (subject, schema) = (subject.to_owned(), schema.clone());
         match self.call(move |call| call.lookup(&subject, &schema)).await {
@@ -194,7 +196,8 @@ impl Registry {
         }
     }
 
-    /// Whether a schema is compatible with a version of a subject; with `None`, with all that registering would look at.
+    /// Checks a schema for compatibility with one version of a subject or, with `None`, with all versions
+    /// that registration would check.
     pub async fn check_compatibility(
         &self,
         subject: &str,
@@ -209,13 +212,13 @@ impl Registry {
         self.ask("POST", path, Some(json!(schema))).await
     }
 
-    /// What holds for a subject, be it its own setting or the registry's; with `None`, the registry's.
+    /// Returns the effective compatibility level of a subject or, with `None`, the global level.
     pub async fn compatibility(&self, subject: Option<&str>) -> Result<Compatibility, RegistryError> {
         let path = format!("{}?defaultToGlobal=true", config_path(subject));
         Call::field(&self.ask("GET", path, None).await?, "compatibilityLevel")
     }
 
-    /// Sets what is demanded of a subject's new versions; with `None`, of all that have no setting of their own.
+    /// Sets the compatibility level of a subject or, with `None`, the global level.
     pub async fn set_compatibility(
         &self,
         subject: Option<&str>,
@@ -227,14 +230,15 @@ impl Registry {
             .map(drop)
     }
 
-    /// Takes a subject's own setting away.
+    /// Deletes a subject's compatibility override, so that the global level applies.
     pub async fn reset_compatibility(&self, subject: &str) -> Result<(), RegistryError> {
         self.ask::<Value>("DELETE", config_path(Some(subject)), None)
             .await
             .map(drop)
     }
 
-    /// Deletes all versions of a subject, and gives their numbers. Formats go on with the ids that they know.
+    /// Deletes all versions of a subject and returns their numbers. Serializers and deserializers keep using
+    /// cached ids.
     pub async fn delete_subject(&self, subject: &str, how: Deletion) -> Result<Vec<i32>, RegistryError> {
         let path = format!(
             "{}?permanent={}",
@@ -244,7 +248,7 @@ impl Registry {
         self.ask("DELETE", path, None).await
     }
 
-    /// Deletes one version, and gives its number.
+    /// Deletes one version and returns its number.
     pub async fn delete_version(
         &self,
         subject: &str,
@@ -267,7 +271,7 @@ fn config_path(subject: Option<&str>) -> String {
 }
 
 pub(crate) fn overloaded() -> RegistryError {
-    RegistryError::Unavailable(format!("{QUEUE} calls wait for it already; try again later"))
+    RegistryError::Unavailable(format!("{QUEUE} requests are already queued; retry later"))
 }
 
 type Done<T> = Box<dyn FnOnce(Result<T, RegistryError>) + Send>;

@@ -24,7 +24,7 @@ fn main() -> Result<(), Box<dyn Error>> {
     let next_line = || std::io::stdin().lines().next();
     while let Some(line) = next_line() {
         let line = line?;
-        let (application, stem) = line.split_once(' ').ok_or("a round is APPLICATION STEM")?;
+        let (application, stem) = line.split_once(' ').ok_or("expected a line APPLICATION STEM")?;
         let config = StreamsConfig::new(application, bootstrap)
             .with("state.dir", state_dir)?
             .with("num.stream.threads", threads)?
@@ -63,7 +63,7 @@ fn topology(work: &str, application: &str, stem: &str) -> Result<Topology, Box<d
                 .join(&source("right"), "pairs", windows, join)
                 .to(results);
         }
-        _ => return Err("the work is word-count or join".into()),
+        _ => return Err("WORK must be word-count or join".into()),
     }
     Ok(builder.build())
 }

@@ -1,7 +1,8 @@
 //! `counter BOOTSTRAP NAME classic|streams STATE_DIR`: the processor API with exactly once.
 //!
 //! Each number of `NAME-in` gets a key, goes through a repartition topic, and comes to `NAME-out` as `NUMBER KEY COUNT`:
-//! the how-manieth of its key it is. `cargo xtask exactly-once` kills it, also beside its twin on Kafka Streams.
+//! `COUNT` is its ordinal for that key. `cargo xtask exactly-once` kills it, also beside its twin on Kafka
+//! Streams.
 
 use gracchus_streams::{
     KeyValue, Materialized, Record, Result, Streams, StreamsBuilder, StreamsConfig, StreamsError, from_fn,

@@ -2,7 +2,7 @@
 //!
 //! From the numbers in `data` come their echo; by key the least, the greatest, their sum and their count in windows of
 //! days; final results of such windows and of hopping ones; joins of those tables; and a table of counts by count.
-//! `cargo xtask smoke` has that driver judge it.
+//! `cargo xtask smoke` verifies it with that driver.
 
 use std::time::Duration;
 

@@ -24,30 +24,34 @@ const OURS: [&str; 4] = [
     "partition.assignment.strategy",
 ];
 
-/// What a failure may do to results.
+/// The processing guarantee (`processing.guarantee`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Guarantee {
-    /// `at_least_once`: what was processed since the last commit is processed again.
+    /// `at_least_once`: after a failure, records processed since the last commit are reprocessed.
     #[default]
     AtLeastOnce,
-    /// `exactly_once_v2`: output, state and offsets count together or not at all, for who reads with `read_committed`.
+    /// `exactly_once_v2`: output, state and offsets are committed atomically. Read the output with
+    /// `read_committed`.
     ExactlyOnce,
 }
 
-/// How the instances of an application divide its tasks.
+/// The group protocol that assigns tasks to instances (`group.protocol`).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Rebalancing {
-    /// `classic`: one of them assigns. For every broker; instances in Java cannot be in the same group.
+    /// `classic`: the group leader assigns tasks. Works with every broker; Java instances cannot join the
+    /// same group.
     #[default]
     Classic,
-    /// `streams`: the broker assigns and makes the internal topics (KIP-1071, Apache Kafka 4.2 and later). Standbys and
-    /// warm-ups are then settings of the group, such as `streams.num.standby.replicas`.
+    /// `streams`: the broker assigns tasks and creates the internal topics (KIP-1071, Apache Kafka 4.2 and
+    /// later). Standby and warm-up replicas are set in the group configuration, such as
+    /// `streams.num.standby.replicas`.
     Streams,
 }
 
 macro_rules! config {
     ($($(#[$doc:meta])* $field:ident: $type:ty = $default:expr $(, from $from:ty)?;)*) => {
-        /// The settings of an application: by methods, or by Kafka's names with [`StreamsConfig::with`].
+        /// The configuration of an application. Use the builder methods, or Kafka's keys with
+        /// [`StreamsConfig::with`].
         #[derive(Clone, Debug)]
         #[non_exhaustive]
         pub struct StreamsConfig {
@@ -76,53 +80,58 @@ macro_rules! config {
 }
 
 config! {
-    /// `application.id`: the group, and the beginning of the names of internal topics.
+    /// `application.id`: the group id and the prefix of internal topic names.
     application_id: String = String::new(), from &str;
     /// `processing.guarantee`.
     guarantee: Guarantee = Guarantee::AtLeastOnce;
     /// `group.protocol`.
     rebalancing: Rebalancing = Rebalancing::Classic;
-    /// `commit.interval.ms`: unless it is given 30 s, and 100 ms with exactly once.
+    /// `commit.interval.ms`. Default: 30 s, or 100 ms with exactly-once.
     commit_interval: Option<Duration> = None, from Duration;
-    /// `num.stream.threads`: 1.
+    /// `num.stream.threads`. Default: 1.
     threads: usize = 1;
-    /// `num.standby.replicas`: how many other instances keep a copy of each task's state; 0.
+    /// `num.standby.replicas`: the number of standby replicas per task. Default: 0.
     standby_replicas: usize = 0;
-    /// `max.warmup.replicas`: how many tasks may be copied at a time in order to move them; 2.
+    /// `max.warmup.replicas`: the maximum number of warm-up replicas at a time, used to migrate tasks.
+    /// Default: 2.
     max_warmup_replicas: usize = 2;
-    /// `acceptable.recovery.lag`: a task moves to an instance that lacks no more records of its changelogs; 10,000.
+    /// `acceptable.recovery.lag`: the maximum changelog lag, in records, at which an instance can take over a
+    /// task. Default: 10,000.
     acceptable_recovery_lag: u64 = 10_000;
-    /// `state.dir`: the state lies in its folder `APPLICATION`, which one instance at a time can use.
-    /// `gracchus-streams` in the system's folder of temporary files.
+    /// `state.dir`: state is stored in the subdirectory `APPLICATION`, which only one instance can use at a
+    /// time. Default: `gracchus-streams` in the system's temporary directory.
     state_dir: PathBuf = std::env::temp_dir().join("gracchus-streams"), from impl Into<PathBuf>;
-    /// `state.cleanup.delay.ms`: how long the state of a task that has moved away is kept; 10 minutes.
+    /// `state.cleanup.delay.ms`: how long local state is kept after its task has migrated. Default: 10
+    /// minutes.
     state_cleanup_delay: Duration = Duration::from_secs(600);
-    /// `statestore.cache.max.bytes`: more uncommitted state than this, in all threads, brings on a commit; 10 MiB.
-    /// With 0 every update of a table is forwarded, and the bound stays at 10 MiB.
+    /// `statestore.cache.max.bytes`: the limit on uncommitted state across all threads; exceeding it triggers
+    /// a commit. Default: 10 MiB. With 0, every table update is forwarded and the limit stays at 10 MiB.
     cache_max_bytes: usize = CACHE_BYTES;
-    /// `statestore.block.cache.bytes`, which Java lacks: memory for what all stores have read from the disk, and as much
-    /// again for what they have committed and not yet written there; 8 MiB.
+    /// `statestore.block.cache.bytes` (not in Java): the size of the read cache shared by all stores. The
+    /// same amount again buffers committed writes that are not on disk yet. Default: 8 MiB.
     block_cache_bytes: u64 = 8 << 20;
-    /// `replication.factor` of internal topics: the broker's unless it is given.
+    /// `replication.factor` of internal topics. Default: the broker's.
     replication_factor: Option<i16> = None, from i16;
-    /// `max.task.idle.ms`: how long a task waits for an input of which the broker has nothing more; 0. With `None`,
-    /// -1 by name, it does not even wait for what the broker has.
+    /// `max.task.idle.ms`: how long a task waits for an input partition that has no more records on the
+    /// broker. Default: 0. With `None` (-1), it does not wait even for records that the broker already has.
     max_task_idle: Option<Duration> = Some(Duration::ZERO);
-    /// `repartition.purge.interval.ms`: how often processed records of repartition topics are deleted; 30 s.
+    /// `repartition.purge.interval.ms`: how often processed records are deleted from repartition topics.
+    /// Default: 30 s.
     repartition_purge_interval: Duration = Duration::from_secs(30);
-    /// `application.server`: the `host:port` under which others find this instance for queries.
+    /// `application.server`: the `host:port` that this instance advertises for interactive queries.
     application_server: Option<String> = None, from String;
-    /// `deserialization.exception.handler`: by name `fail`, `continue` or `dead-letter:TOPIC`.
+    /// `deserialization.exception.handler`: `fail`, `continue` or `dead-letter:TOPIC`.
     on_undecodable: Reaction = Reaction::Fail;
     /// `processing.exception.handler`, with the same values.
     on_failure: Reaction = Reaction::Fail;
-    /// What formats need, such as a schema registry.
+    /// Shared resources for serializers and deserializers, such as a schema registry.
     resources: Resources = Resources::default();
-    /// `topic.*`: settings of all internal topics, unless the topology gives them others.
+    /// `topic.*`: the configuration of all internal topics, unless the topology overrides it.
     topic_configs: BTreeMap<String, String> = BTreeMap::new();
-    /// What all clients are told: `bootstrap.servers`, `ssl.*` and so on.
+    /// The configuration shared by all clients, such as `bootstrap.servers` and `ssl.*`.
     client: ClientConfig = ClientConfig::default();
-    /// `producer.*`. Batches have 64 KiB and linger 20 ms, a thread's buffer has 8 MiB, a transaction 10 s.
+    /// `producer.*`. Defaults: 64 KiB batches, 20 ms linger, an 8 MiB buffer per thread, a 10 s transaction
+    /// timeout.
     producer: ProducerConfig = ProducerConfig {
         linger: Duration::from_millis(20),
         batch_size: 64 << 10,
@@ -130,8 +139,8 @@ config! {
         transaction_timeout: TRANSACTION_TIMEOUT,
         ..ProducerConfig::default()
     };
-    /// `consumer.*`, also for the membership. `auto.offset.reset` is `earliest`; a fetch has 4 MiB, 512 KiB of a
-    /// partition, and waits 100 ms.
+    /// `consumer.*`, including group membership. Defaults: `auto.offset.reset=earliest`; fetches of 4 MiB,
+    /// 512 KiB per partition, with a 100 ms wait.
     consumer: ConsumerConfig = ConsumerConfig {
         auto_offset_reset: OffsetReset::Earliest,
         fetch_max_bytes: 4 << 20,
@@ -143,20 +152,20 @@ config! {
 }
 
 impl StreamsConfig {
-    /// The defaults, for an application and the brokers to ask first: `host:port`, separated by commas.
+    /// Creates the default configuration. `bootstrap_servers` is a comma-separated list of `host:port`.
     pub fn new(application_id: &str, bootstrap_servers: &str) -> StreamsConfig {
         StreamsConfig::default()
             .application_id(application_id)
             .client(ClientConfig::default().bootstrap_servers(bootstrap_servers))
     }
 
-    /// These settings with one changed, as [`StreamsConfig::set`] does it.
+    /// Returns this configuration with one key changed; see [`StreamsConfig::set`].
     pub fn with(mut self, key: &str, value: &str) -> Result<StreamsConfig> {
         self.set(key, value).map(|()| self)
     }
 
-    /// Sets one setting as a properties file has it. Those of clients may stand plain, or behind `producer.` or
-    /// `consumer.`. A name that nobody knows is refused.
+    /// Sets one key, as in a properties file. Client keys may be unprefixed, or prefixed with `producer.` or
+    /// `consumer.`. Unknown keys are rejected.
     pub fn set(&mut self, key: &str, value: &str) -> Result {
         let given = Given(key, value.trim());
         match key {
@@ -210,14 +219,14 @@ impl StreamsConfig {
         };
         if OURS.contains(&name) {
             let words =
-                format!("`{key}` cannot be set: it follows from application.id and processing.guarantee");
+                format!("`{key}` cannot be set: it is derived from application.id and processing.guarantee");
             return Err(StreamsError::Invalid(words));
         }
         let mut knowing = targets.into_iter().filter(|target| target.knows(name)).peekable();
         let applied = match knowing.peek() {
             Some(_) => knowing.try_for_each(|target| target.apply(name, value)),
             None if ClientConfig::default().knows(name) => {
-                let words = format!("`{key}` holds for all clients alike; set `{name}`");
+                let words = format!("`{key}` cannot be set per client; set `{name}` instead");
                 return Err(StreamsError::Invalid(words));
             }
             None => Err(SettingError::Unknown(key.to_owned())),
@@ -230,13 +239,13 @@ impl StreamsConfig {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
         let id = &self.application_id;
         let words = if id.trim_matches('.').is_empty() || !id.bytes().all(is_plain) {
-            format!("`{id}` cannot be the application.id: it takes letters, digits, `.`, `_` and `-`")
+            format!("invalid application.id `{id}`: only letters, digits, `.`, `_` and `-` are allowed")
         } else if self.threads == 0 || self.max_warmup_replicas == 0 {
             "num.stream.threads and max.warmup.replicas must be at least 1".to_owned()
         } else if self.application_server.is_some() && self.endpoint().is_none() {
             "application.server must be host:port".to_owned()
         } else if self.is_exactly_once() && self.commit_every() >= self.producer.transaction_timeout {
-            "with exactly once commit.interval.ms must be less than transaction.timeout.ms".to_owned()
+            "with exactly_once_v2, commit.interval.ms must be less than transaction.timeout.ms".to_owned()
         } else {
             return Ok(());
         };
@@ -288,13 +297,13 @@ impl Given<'_> {
     fn wrong(&self, expected: &str) -> StreamsError {
         let Given(key, value) = self;
         StreamsError::Invalid(format!(
-            "`{value}` cannot be the value of `{key}`: expected {expected}"
+            "invalid value `{value}` for `{key}`: expected {expected}"
         ))
     }
 
     fn number<T: FromStr>(&self) -> Result<T> {
         let number = self.1.parse().ok().filter(|_| !self.1.starts_with('-'));
-        number.ok_or_else(|| self.wrong("a number of at least 0"))
+        number.ok_or_else(|| self.wrong("a non-negative integer"))
     }
 
     fn time(&self) -> Result<Duration> {
@@ -348,12 +357,12 @@ mod tests {
     #[test]
     fn what_cannot_be_taken_is_refused_with_what_would_be_right() {
         for (key, value, said) in [
-            ("num.threads", "1", "unknown setting `num.threads`"),
-            ("consumer.linger.ms", "1", "unknown setting `consumer.linger.ms`"),
+            ("num.threads", "1", "unknown configuration key `num.threads`"),
+            ("consumer.linger.ms", "1", "unknown configuration key `consumer.linger.ms`"),
             ("producer.client.id", "x", "set `client.id`"),
-            ("consumer.group.id", "x", "follows from application.id"),
+            ("consumer.group.id", "x", "derived from application.id"),
             ("processing.guarantee", "exactly_once", "or `exactly_once_v2`"),
-            ("replication.factor", "-2", "at least 0"),
+            ("replication.factor", "-2", "non-negative integer"),
         ] {
             let error = StreamsConfig::default().set(key, value).unwrap_err().to_string();
             assert!(error.contains(said), "{error}");

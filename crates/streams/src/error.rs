@@ -6,54 +6,54 @@ use client::{ClientError, SerdeError};
 
 use crate::record::Origin;
 
-/// The result of everything in this crate.
+/// The result type of this crate.
 pub type Result<T = (), E = StreamsError> = std::result::Result<T, E>;
 
-/// What went wrong, and what would be right.
+/// The error type of this crate.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum StreamsError {
-    /// The topology, or a setting, is wrong: nothing was run.
+    /// The topology or the configuration is invalid.
     #[error("{0}")]
     Invalid(String),
-    /// A key or a value has no bytes, or bytes are not of their type.
+    /// A key or value cannot be serialized or deserialized.
     #[error("{what}: {cause}")]
     Serde {
-        /// What was to be read or written.
+        /// The operation that failed.
         what: String,
-        /// Why it cannot.
+        /// The underlying error.
         cause: Box<SerdeError>,
     },
-    /// A processor gave up on a record.
+    /// A processor returned an application error.
     #[error("{0}")]
     Application(Box<dyn std::error::Error + Send + Sync>),
-    /// A record was not processed.
-    #[error("the record at {origin} was not processed: {cause}")]
+    /// Processing a record failed.
+    #[error("failed to process the record at {origin}: {cause}")]
     Record {
-        /// Where it lies.
+        /// The record's partition and offset.
         origin: Box<Origin>,
-        /// Why.
+        /// The underlying error.
         cause: Box<StreamsError>,
     },
-    /// Local state cannot be read or written. The changelogs have all of it.
+    /// Local state cannot be read or written. It can be restored from the changelogs.
     #[error("{0}")]
     State(String),
-    /// State cannot be queried here or now: ask again, or ask another instance.
+    /// The store cannot be queried on this instance now. Retry, or query another instance.
     #[error("{0}")]
     Unavailable(String),
-    /// A thread has panicked, or cannot be started.
+    /// A thread panicked or could not be started.
     #[error("{0}")]
     Thread(String),
-    /// The instance has ended with this error, which others were told too.
+    /// The instance has stopped with this error, which is shared among all callers.
     #[error(transparent)]
     Ended(Arc<StreamsError>),
-    /// The cluster refuses, or does not answer.
+    /// The cluster rejected a request or is unreachable.
     #[error(transparent)]
     Client(Box<ClientError>),
 }
 
 impl StreamsError {
-    /// An error of the application's own, for a processor to return.
+    /// Wraps an application error, for a processor to return.
     pub fn application(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> StreamsError {
         StreamsError::Application(error.into())
     }

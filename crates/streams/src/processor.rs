@@ -14,29 +14,30 @@ use crate::state::{StoreHandle, Stored};
 use crate::task::{Environment, TaskId, Timer};
 use crate::topology::{Plan, StoreId};
 
-/// Takes records with keys `K` and values `V`, and forwards any number of others.
+/// A stream processor: receives records with keys `K` and values `V`, and forwards zero or more records.
 pub trait Processor<K, V>: 'static {
-    /// The keys that it forwards.
+    /// The output key type.
     type Key: Data;
-    /// The values that it forwards.
+    /// The output value type.
     type Value: Data;
 
-    /// Takes one record. What becomes of an error is the application's [`Reaction`](crate::Reaction).
+    /// Processes one record. Errors are handled by the configured [`Reaction`](crate::Reaction).
     fn process(&mut self, record: Record<K, V>, context: &mut Context<'_, Self::Key, Self::Value>) -> Result;
 
-    /// The time has come that [`Setup::schedule`] asked for. An error here, or in a flush, is met like a record's.
+    /// Called when a punctuation from [`Setup::schedule`] is due. Errors here and in `flush` are handled like
+    /// processing errors.
     fn punctuate(&mut self, _due: Punctuation, _context: &mut Context<'_, Self::Key, Self::Value>) -> Result {
         Ok(())
     }
 
-    /// A commit follows: what the processor holds outside of its stores has to be forwarded now, or is lost in a crash.
+    /// Called before each commit. Forward anything buffered outside state stores now, or a crash loses it.
     /// Parents are flushed before their children.
     fn flush(&mut self, _context: &mut Context<'_, Self::Key, Self::Value>) -> Result {
         Ok(())
     }
 }
 
-/// A processor that is one function.
+/// Creates a processor from a function.
 pub fn from_fn<K, V, K2: Data, V2: Data>(
     process: impl FnMut(Record<K, V>, &mut Context<'_, K2, V2>) -> Result + 'static,
 ) -> impl Processor<K, V, Key = K2, Value = V2> {
@@ -57,29 +58,29 @@ where
     }
 }
 
-/// The time that a schedule goes by.
+/// The time that drives a punctuation: Java's `PunctuationType`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Clock {
-    /// The newest timestamp that the task has processed: stands still without records.
+    /// Stream time: the largest timestamp that the task has processed. It advances only with records.
     StreamTime,
-    /// The system's.
+    /// Wall-clock (system) time.
     WallClock,
 }
 
-/// One of a task's schedules.
+/// A handle to a scheduled punctuation of a task.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Schedule(pub(crate) usize);
 
-/// A schedule that is due.
+/// A punctuation that is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Punctuation {
-    /// Which one.
+    /// The schedule that triggered it.
     pub schedule: Schedule,
-    /// The time by its clock, in milliseconds since 1970.
+    /// The current time on the schedule's clock, in milliseconds since the Unix epoch.
     pub timestamp: i64,
 }
 
-/// What a processor is made with, once for each task and when the task's state is restored.
+/// The context in which a processor is initialized, once per task, after the task's state is restored.
 pub struct Setup<'a> {
     pub(crate) plan: &'a Plan,
     pub(crate) node: usize,
@@ -87,7 +88,7 @@ pub struct Setup<'a> {
 }
 
 impl Setup<'_> {
-    /// The task's part of a store that is connected to this processor, or all of a global store.
+    /// Opens the task's partition of a store that is connected to this processor, or a whole global store.
     pub fn store<S: Stored>(&mut self, handle: &StoreHandle<S>) -> Result<S::Store> {
         let StoreId(index) = handle.id();
         let (node, spec) = (&self.plan.nodes[self.node], self.plan.stores.get(index));
@@ -95,15 +96,15 @@ impl Setup<'_> {
         match self.environment.stores.get(&handle.id()).filter(|_| may) {
             Some(store) => Ok(handle.open(store.clone())),
             None => Err(StreamsError::invalid(format!(
-                "store `{}` is not connected to processor `{}`; name it where the processor is added",
+                "store `{}` is not connected to processor `{}`; pass it when adding the processor",
                 handle.name(),
                 node.name
             ))),
         }
     }
 
-    /// Has [`Processor::punctuate`] called once in every `interval`, of at least a millisecond. Intervals that are
-    /// missed are left out. By stream time the first call follows the first record.
+    /// Schedules [`Processor::punctuate`] once per `interval` (at least 1 ms). Missed intervals are skipped.
+    /// With stream time, the first call follows the first record.
     pub fn schedule(&mut self, interval: Duration, clock: Clock) -> Schedule {
         let interval = i64::try_from(interval.as_millis()).unwrap_or(i64::MAX).max(1);
         let due = match clock {
@@ -120,7 +121,7 @@ impl Setup<'_> {
         Schedule(timers.len() - 1)
     }
 
-    /// The task.
+    /// Returns the task id.
     pub fn task(&self) -> TaskId {
         self.environment.id
     }
@@ -139,14 +140,14 @@ pub(crate) trait Inlet<K, V> {
 /// A node's child. Children are added after their parents, so none is entered twice at once.
 pub(crate) type Child<K, V> = Rc<RefCell<dyn Inlet<K, V>>>;
 
-/// Where a processor's records go, and what it may know of its task.
+/// Forwards a processor's output and exposes task and record metadata: Java's `ProcessorContext`.
 pub struct Context<'a, K, V> {
     pub(crate) children: &'a [Child<K, V>],
     pub(crate) environment: &'a mut Environment,
 }
 
 impl<K: Data, V: Data> Context<'_, K, V> {
-    /// Has every child process a record, in the order in which they were added.
+    /// Forwards a record to all children, in the order in which they were added.
     #[inline]
     pub fn forward(&mut self, record: Record<K, V>) -> Result {
         let Some((last, others)) = self.children.split_last() else {
@@ -158,43 +159,47 @@ impl<K: Data, V: Data> Context<'_, K, V> {
         last.borrow_mut().accept(record, self.environment)
     }
 
-    /// Has one child process a record; they count from 0, in the order in which they were added.
+    /// Forwards a record to one child. Children are indexed from 0, in the order in which they were added.
     pub fn forward_to(&mut self, child: usize, record: Record<K, V>) -> Result {
         let count = self.children.len();
         let missing =
-            || StreamsError::invalid(format!("a processor has {count} children, and no child {child}"));
+            || StreamsError::invalid(format!(
+                "child index {child} is out of range: the processor has {count} children"
+            ));
         let child = self.children.get(child).ok_or_else(missing)?;
         child.borrow_mut().accept(record, self.environment)
     }
 
-    /// The newest timestamp that the task has seen, that of the present record included; -1 before the first.
+    /// Returns the stream time: the largest timestamp that the task has seen, including the current record's,
+    /// or -1 before the first record.
     pub fn stream_time(&self) -> i64 {
         self.environment.stream_time
     }
 
-    /// The system's time in milliseconds since 1970, as it was read last: once for many records.
+    /// Returns the cached system time in milliseconds since the Unix epoch. It is not refreshed for every
+    /// record.
     pub fn wall_clock(&self) -> i64 {
         self.environment.now
     }
 
-    /// Where the present record was read; `None` in a punctuation or a flush.
+    /// Returns the current record's partition and offset, or `None` during a punctuation or flush.
     pub fn origin(&self) -> Option<Origin> {
         self.environment.origin()
     }
 
-    /// The task.
+    /// Returns the task id.
     pub fn task(&self) -> TaskId {
         self.environment.id
     }
 
-    /// Ends a schedule of this task.
+    /// Cancels a scheduled punctuation of this task.
     pub fn cancel(&mut self, schedule: Schedule) {
         if let Some(timer) = self.environment.timers.get_mut(schedule.0) {
             timer.due = None;
         }
     }
 
-    /// Asks for a commit soon.
+    /// Requests a commit as soon as possible.
     pub fn commit(&mut self) {
         self.environment.wants_commit = true;
     }

@@ -9,31 +9,31 @@ use client::{
 
 use crate::error::{Result, StreamsError};
 
-/// What can be a key or a value between processors. It is cloned only where a node has several children.
+/// A key or value type that can pass between processors. It is cloned only when a node has several children.
 pub trait Data: Clone + 'static {}
 
 impl<T: Clone + 'static> Data for T {}
 
-/// What can also lie in a topic or in a store.
+/// A key or value type that can also be serialized to a topic or a store.
 pub trait Storable: Data + Serde {}
 
 impl<T: Data + Serde> Storable for T {}
 
-/// A record between processors. Nothing is null but what is an `Option`.
+/// A record passed between processors. Use `Option` for a nullable key or value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record<K, V> {
     /// The key.
     pub key: K,
     /// The value.
     pub value: V,
-    /// The time of the event, in milliseconds since 1970.
+    /// The event time, in milliseconds since the Unix epoch.
     pub timestamp: i64,
-    /// The headers, which sinks write with it.
+    /// The headers, which sinks write with the record.
     pub headers: RecordHeaders,
 }
 
 impl<K, V> Record<K, V> {
-    /// A record without headers.
+    /// Creates a record without headers.
     pub fn new(key: K, value: V, timestamp: i64) -> Record<K, V> {
         Record {
             key,
@@ -43,7 +43,7 @@ impl<K, V> Record<K, V> {
         }
     }
 
-    /// Another key and value, at the same time and with the same headers.
+    /// Maps the key and value, keeping the timestamp and headers.
     pub fn map<K2, V2>(self, map: impl FnOnce(K, V) -> (K2, V2)) -> Record<K2, V2> {
         let (key, value) = map(self.key, self.value);
         Record {
@@ -54,7 +54,7 @@ impl<K, V> Record<K, V> {
         }
     }
 
-    /// Another value, with the same key, time and headers.
+    /// Maps the value, keeping the key, timestamp and headers.
     #[inline]
     pub fn map_value<V2>(self, map: impl FnOnce(&K, V) -> V2) -> Record<K, V2> {
         let (value, rest) = self.take_value();
@@ -80,21 +80,21 @@ impl<K, V> Record<K, V> {
     }
 }
 
-/// A value of a store, with the time of the event that made it.
+/// A stored value and its event time: Java's `ValueAndTimestamp`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stamped<V> {
     /// The value.
     pub value: V,
-    /// Milliseconds since 1970.
+    /// The event time, in milliseconds since the Unix epoch.
     pub timestamp: i64,
 }
 
-/// Where a record was read.
+/// The position of an input record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Origin {
-    /// The partition.
+    /// The topic and partition.
     pub partition: TopicPartition,
-    /// The place in it.
+    /// The offset.
     pub offset: i64,
 }
 
@@ -128,7 +128,7 @@ pub(crate) fn encode<T: Encode + ?Sized>(
         }
         match encoded {
             Ok(encoded) => return Ok(encoded),
-            Err(error) => wait_or_fail(error, "written to", context)?,
+            Err(error) => wait_or_fail(error, "serialize", context)?,
         }
     }
 }
@@ -139,7 +139,7 @@ pub(crate) fn decode<T: Decode>(context: &SerdeContext<'_>, bytes: Option<&[u8]>
     loop {
         match T::decode(context, bytes) {
             Ok(value) => return Ok(value),
-            Err(error) => wait_or_fail(error, "read from", context)?,
+            Err(error) => wait_or_fail(error, "deserialize", context)?,
         }
     }
 }
@@ -155,7 +155,7 @@ fn wait_or_fail(error: SerdeError, done: &str, context: &SerdeContext<'_>) -> Re
         Part::Value => "value",
     };
     waited.map_err(|cause| StreamsError::Serde {
-        what: format!("a {part} cannot be {done} `{}`", context.topic),
+        what: format!("cannot {done} a {part} of topic `{}`", context.topic),
         cause: Box::new(cause),
     })
 }

@@ -18,10 +18,12 @@ use crate::topology::{Plan, StoreId, Topology};
 /// The application's id, with which the names of internal topics begin.
 const APPLICATION_ID: &str = "test";
 
-/// A topology under test. Every topic has one partition, every store is in memory, and the application is `test`.
+/// Runs a topology without a broker: Java's `TopologyTestDriver`. Every topic has one partition, every store
+/// is in memory, and the application id is `test`.
 ///
-/// A record is processed through all subtopologies and committed before [`TestDriver::send`] returns, so every update of
-/// a table is seen. The wall clock begins at 0 and moves only by [`TestDriver::advance_wall_clock`].
+/// [`TestDriver::send`] processes a record through all subtopologies and commits before it returns, so every
+/// table update is emitted. Wall-clock time starts at 0 and advances only with
+/// [`TestDriver::advance_wall_clock`].
 pub struct TestDriver {
     plan: Arc<Plan>,
     settings: Arc<TaskSettings>,
@@ -33,12 +35,12 @@ pub struct TestDriver {
 }
 
 impl TestDriver {
-    /// Makes the tasks of a topology.
+    /// Creates a driver for a topology.
     pub fn new(topology: &Topology) -> Result<TestDriver> {
         TestDriver::with(topology, Resources::default(), Reaction::Fail)
     }
 
-    /// The same with what formats need, and a reaction to records that cannot be decoded or processed.
+    /// Creates a driver with serializer resources and a handler for deserialization and processing errors.
     pub fn with(topology: &Topology, resources: Resources, reaction: Reaction) -> Result<TestDriver> {
         let plan = Arc::new(Plan::new(topology, APPLICATION_ID)?);
         let sinks = plan.subtopologies.iter().flat_map(|part| &part.sinks);
@@ -67,7 +69,8 @@ impl TestDriver {
         Ok(driver)
     }
 
-    /// Makes all processors anew, as a restart does: they keep their stores and the time of their inputs, and no more.
+    /// Simulates a restart by recreating all processors. Only the stores and the inputs' stream time are
+    /// kept.
     pub fn restart(&mut self) -> Result {
         let before = std::mem::take(&mut self.tasks);
         for subtopology in 0..self.plan.subtopologies.len() {
@@ -94,12 +97,12 @@ impl TestDriver {
         Ok(())
     }
 
-    /// Processes a record of a topic that the topology reads.
+    /// Processes one record from a source topic.
     pub fn send(&mut self, topic: &str, key: impl Encode, value: impl Encode, timestamp: i64) -> Result {
         self.send_all(topic, [Record::new(key, value, timestamp)])
     }
 
-    /// Processes records with one commit behind them all: of a table's updates only the last for each key is seen.
+    /// Processes several records with a single commit, so a table emits only the last update per key.
     pub fn send_all<K: Encode, V: Encode>(
         &mut self,
         topic: &str,
@@ -145,7 +148,7 @@ impl TestDriver {
         self.run()
     }
 
-    /// Moves the wall clock on, and calls what is due by it.
+    /// Advances wall-clock time and runs the punctuations that become due.
     pub fn advance_wall_clock(&mut self, by: Duration) -> Result {
         self.now = self
             .now
@@ -156,13 +159,14 @@ impl TestDriver {
         self.run()
     }
 
-    /// Takes the keys and values that were written to a topic, changelogs and repartition topics included.
+    /// Removes and returns the keys and values written to a topic, which may be a changelog or repartition
+    /// topic.
     pub fn receive<K: Decode, V: Decode>(&mut self, topic: &str) -> Result<Vec<(K, V)>> {
         let records = self.receive_records(topic)?.into_iter();
         Ok(records.map(|record| (record.key, record.value)).collect())
     }
 
-    /// The same with their timestamps and headers.
+    /// Like [`TestDriver::receive`], with timestamps and headers.
     pub fn receive_records<K: Decode, V: Decode>(&mut self, topic: &str) -> Result<Vec<Record<K, V>>> {
         let written = self
             .topics
@@ -185,13 +189,14 @@ impl TestDriver {
         written.into_iter().flatten().map(decoded).collect()
     }
 
-    /// The store of a name, such as `driver.store::<KeyValue<String, i64>>("counts")`.
+    /// Returns a store by name, such as `driver.store::<KeyValue<String, i64>>("counts")`.
     pub fn store<S: Stored>(&self, name: &str) -> Result<S::Store> {
         let handle = self.plan.store::<S>(name)?;
         Ok(handle.open(self.stores[&handle.id()].clone()))
     }
 
-    /// How many records were left out since the last start: too late, without a key, or skipped.
+    /// Returns the number of records dropped since the last start: late, with a null key, or skipped after an
+    /// error.
     pub fn dropped_records(&self) -> u64 {
         self.tasks.iter().map(|task| task.environment.dropped).sum()
     }

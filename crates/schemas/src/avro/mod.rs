@@ -21,9 +21,9 @@ use crate::formats::{
 };
 use crate::protocol::SchemaType;
 
-/// A type that has an Avro schema. Serde's name of a struct has to be that of its record, without the namespace.
+/// A type with an Avro schema. A struct's Serde name must match its record name, without the namespace.
 pub trait AvroType {
-    /// The schema; asked for once, and always the same.
+    /// Returns the schema. Called once; it must always return the same schema.
     fn schema() -> Definition;
 }
 
@@ -45,15 +45,15 @@ macro_rules! primitives {
 
 primitives!(bool: "boolean", i32: "int", i64: "long", f32: "float", f64: "double", str: "string", String: "string");
 
-/// A key or a value in Avro, with the id of its schema before it.
+/// An Avro key or value, prefixed with its schema id.
 ///
-/// What was written in another schema is read by Avro's rules of resolution (defaults, aliases, promotions, unions), which
-/// costs a pass over the bytes. With `use.latest.version`, what is written is brought into the latest schema by the same
-/// rules. How deep values may nest is set by `apache_avro::util::max_decode_recursion_depth`.
+/// Data with a different writer schema is read with Avro schema resolution (defaults, aliases, promotions,
+/// unions), which costs an extra pass. With `use.latest.version`, written data is converted to the latest
+/// schema by the same rules. `apache_avro::util::max_decode_recursion_depth` limits nesting.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Avro<T>(pub T);
 
-/// An Avro schema, parsed. Cheap to clone.
+/// A parsed Avro schema. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct AvroSchema(Arc<Whole>);
 
@@ -238,13 +238,13 @@ impl PartialEq for AvroSchema {
     }
 }
 
-/// Any Avro key or value, for programs that learn schemas as they run. It is read in the schema that it was written in.
-/// Dearer than [`Avro`]: each field is allocated, and the schema is walked for each record.
+/// A generic Avro key or value, for schemas known only at run time. It is read with its writer schema. Slower
+/// than [`Avro`]: every field is allocated, and the schema is traversed for each record.
 #[derive(Clone, Debug, PartialEq)]
 pub struct AvroValue {
-    /// Its schema.
+    /// The value's schema.
     pub schema: AvroSchema,
-    /// The value, which is validated when it is written.
+    /// The value, which is validated on serialization.
     pub value: Value,
 }
 

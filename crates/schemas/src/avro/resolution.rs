@@ -68,7 +68,7 @@ fn shape<'a>(whole: &'a Whole, schema: &'a Schema) -> Outcome<Shape<'a>> {
         Schema::Union(union) => Shape::Union(union.variants()),
         Schema::Record(record) => Shape::Record(record),
         Schema::Ref { name } => {
-            let unknown = || SerdeError::Invalid(format!("its schema does not define `{name}`"));
+            let unknown = || SerdeError::Invalid(format!("the schema does not define `{name}`"));
             return shape(whole, whole.names.get(name).ok_or_else(unknown)?);
         }
     })
@@ -77,7 +77,7 @@ fn shape<'a>(whole: &'a Whole, schema: &'a Schema) -> Outcome<Shape<'a>> {
 fn take<'a>(input: &mut &'a [u8], length: usize) -> Outcome<&'a [u8]> {
     input
         .split_off(..length)
-        .ok_or_else(|| SerdeError::invalid("it ends before its schema does"))
+        .ok_or_else(|| SerdeError::invalid("unexpected end of data"))
 }
 
 fn take_sized<'a>(input: &mut &'a [u8]) -> Outcome<&'a [u8]> {
@@ -94,7 +94,9 @@ fn write_sized(bytes: &[u8], out: &mut Vec<u8>) {
 fn choose<'a, T>(input: &mut &[u8], among: &'a [T]) -> Outcome<&'a T> {
     let index = read_long(input)?;
     let chosen = usize::try_from(index).ok().and_then(|index| among.get(index));
-    chosen.ok_or_else(|| SerdeError::Invalid(format!("it has choice {index} of {}", among.len())))
+    chosen.ok_or_else(|| SerdeError::Invalid(format!(
+        "union or enum index {index} is out of range for {} entries", among.len()
+    )))
 }
 
 /// The number of items in the next block of an array or a map; none at the end.
@@ -116,7 +118,7 @@ pub(super) fn check(whole: &Whole, mut input: &[u8]) -> Outcome {
 fn skip(whole: &Whole, schema: &Schema, input: &mut &[u8], steps: &mut usize, depth: usize) -> Outcome {
     if *steps == 0 || depth > DEPTH_MAX {
         return Err(SerdeError::invalid(
-            "it nests too deeply, or has far more values than bytes",
+            "the data is nested too deeply, or has too many values for its size",
         ));
     }
     *steps -= 1;
@@ -244,7 +246,9 @@ impl Resolution<'_> {
                 let symbol = choose(input, &from.symbols)?;
                 let place = |symbol: &String| to.symbols.iter().position(|known| known == symbol);
                 let unknown =
-                    || SerdeError::Invalid(format!("`{}` has no `{symbol}`, and no default", to.name));
+                    || SerdeError::Invalid(format!(
+                        "enum `{}` has no symbol `{symbol}` and no default", to.name
+                    ));
                 let index = place(symbol)
                     .or_else(|| place(to.default.as_ref()?))
                     .ok_or_else(unknown)?;
@@ -323,7 +327,7 @@ impl Resolution<'_> {
             .and_then(|json| self.json(&field.schema, json, depth));
         written.ok_or_else(|| {
             SerdeError::Invalid(format!(
-                "it lacks `{}`, which has no default that fits",
+                "missing field `{}` has no valid default",
                 field.name
             ))
         })

@@ -28,7 +28,7 @@ pub(super) fn check(definition: &Definition) -> Result<(), String> {
         scale.weigh(&serde_json::from_str(text).unwrap_or_default(), 1, 0);
     }
     if scale.bytes > BYTES_MAX {
-        return Err("its names, nested types and defaults would take more than 256 MiB".to_owned());
+        return Err("names, nested types and defaults exceed the limit of 256 MiB".to_owned());
     }
     Ok(())
 }

@@ -1,7 +1,9 @@
-//! Records of any schema as JSON, for tools that meet their schemas while they run. Nothing here asks a registry.
+//! Converts records of any schema to and from JSON, for tools that discover schemas at run time. This module
+//! does not contact a registry.
 //!
-//! Schemas and records may be hostile: depth, size and work are bounded, and what goes beyond is an error. Bytes are shown
-//! in base64 (but by Avro's own encoding), and numbers that JSON lacks as `"NaN"`, `"Infinity"` and `"-Infinity"`.
+//! Schemas and records may be untrusted: depth, size and work are limited, and exceeding a limit is an error.
+//! Bytes are rendered as base64 (except in Avro's JSON encoding), and non-finite numbers as `"NaN"`,
+//! `"Infinity"` and `"-Infinity"`.
 
 mod avro;
 mod json;
@@ -28,26 +30,26 @@ const VALUE_BYTES: usize = 32;
 const MEMBER_BYTES: usize = 128;
 const OBJECT_BYTES: usize = 640;
 
-/// A schema with all that it needs.
+/// A schema with all its references resolved.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Resolved {
-    /// Its language.
+    /// The schema type.
     pub schema_type: SchemaType,
-    /// Its text.
+    /// The schema text.
     pub text: String,
-    /// The name and the text of each schema that it needs, each after those that this one needs.
+    /// The name and text of each referenced schema, dependencies first.
     pub imports: Vec<(String, String)>,
 }
 
-/// How records look as JSON.
+/// How records are rendered as JSON.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Style {
-    /// For people: unions are bare, and decimals, dates and times can be read.
+    /// Human-readable: unions are unwrapped, and decimals, dates and times are formatted.
     #[default]
     Plain,
-    /// Avro's own encoding: a union is an object with the name of its branch.
+    /// Avro's JSON encoding: a union value is an object keyed by its branch name.
     AvroJson,
-    /// For reckoning: as `Plain`, but Protobuf's 64-bit numbers are numbers, which its own JSON puts in quotes.
+    /// Like `Plain`, but Protobuf's 64-bit integers are JSON numbers instead of strings.
     Numbers,
 }
 
@@ -64,14 +66,14 @@ impl Resolved {
             .sum();
         if self.imports.len() > IMPORTS_MAX || self.text.len() + imported > TEXT_BYTES_MAX {
             return Err(format!(
-                "the schema has more than {IMPORTS_MAX} references, or with them more than 4 MiB"
+                "the schema exceeds the limit of {IMPORTS_MAX} references, or of 4 MiB including them"
             ));
         }
         Ok(())
     }
 }
 
-/// A schema that is ready to read and write records.
+/// A parsed schema that encodes and decodes records.
 pub struct Codec(Language, usize);
 
 enum Language {
@@ -87,7 +89,7 @@ impl std::fmt::Debug for Codec {
 }
 
 impl Codec {
-    /// Parses a schema, or says what is wrong with it.
+    /// Parses a schema. Fails if it is invalid.
     pub fn new(resolved: &Resolved) -> Result<Codec, RegistryError> {
         let codec = resolved.check_size().and_then(|()| {
             let trees = || {
@@ -116,12 +118,12 @@ impl Codec {
         codec.map_err(briefly)
     }
 
-    /// About the most memory that it takes, also once it has been used: its text says little about that.
+    /// Estimates the codec's peak memory use in bytes, which the length of the schema text does not predict.
     pub fn weight(&self) -> usize {
         self.1
     }
 
-    /// The language of its schema.
+    /// Returns the schema type.
     pub fn schema_type(&self) -> SchemaType {
         match self.0 {
             Language::Avro(_) => SchemaType::Avro,
@@ -144,7 +146,7 @@ impl Codec {
         }
     }
 
-    /// What follows the id of the schema in a key or a value, as JSON.
+    /// Decodes the payload that follows the schema id in a key or value to JSON.
     pub fn decode(&self, after_the_id: &[u8], style: Style) -> Result<Value, RegistryError> {
         match &self.0 {
             Language::Avro(types) => avro::decode(types, after_the_id, style),
@@ -154,7 +156,8 @@ impl Codec {
         .map_err(briefly)
     }
 
-    /// The full name of the message that a Protobuf key or value is: what [`Codec::encode`] needs to write it again.
+    /// Returns the fully qualified message name of a Protobuf payload, which [`Codec::encode`] needs to
+    /// re-encode it.
     pub fn message_name(&self, mut after_the_id: &[u8]) -> Option<String> {
         let Language::Protobuf(file) = &self.0 else {
             return None;
@@ -167,7 +170,8 @@ impl Codec {
         )
     }
 
-    /// A key or a value, with `id` before it. `message` names one of a Protobuf file; the first, if none is given.
+    /// Encodes a key or value, prefixed with `id`. `message` selects a message of a Protobuf file; the
+    /// default is the first.
     pub fn encode(
         &self,
         id: i32,
@@ -190,12 +194,13 @@ impl Codec {
     }
 }
 
-/// JSON as a tree, unless that would take more than 64 MiB: it can take a hundred times its text.
+/// Parses JSON. Fails if the tree would need more than 64 MiB; it can be a hundred times the size of the
+/// text.
 pub fn read_json(bytes: &[u8]) -> Result<Value, RegistryError> {
     json::decode(bytes).map_err(briefly)
 }
 
-/// The id of the schema that a key or a value names, and what follows it.
+/// Splits a serialized key or value into its schema id and payload.
 pub fn schema_id(bytes: &[u8]) -> Option<(i32, &[u8])> {
     let ([0, id @ ..], rest) = bytes.split_first_chunk::<5>()? else {
         return None;
@@ -219,13 +224,13 @@ fn is_within(value: &Value, depth: usize) -> bool {
 }
 
 fn too_deep() -> String {
-    format!("it nests deeper than {DEPTH_MAX}")
+    format!("the data nests deeper than {DEPTH_MAX} levels")
 }
 
 fn take<'a>(input: &mut &'a [u8], count: usize) -> Result<&'a [u8], String> {
     input
         .split_off(..count)
-        .ok_or_else(|| "it ends too early for its schema".to_owned())
+        .ok_or_else(|| "unexpected end of data".to_owned())
 }
 
 /// The bytes of memory that some work may still take; what takes time is counted as if it took memory.
@@ -247,7 +252,7 @@ impl Budget {
     fn spend(&mut self, bytes: usize) -> Result<(), String> {
         self.0 = self.0.saturating_sub(bytes);
         if self.is_spent() {
-            return Err("it unfolds to more than is allowed for its size, or than 64 MiB".to_owned());
+            return Err("the decoded data exceeds the limit for its input size, or 64 MiB".to_owned());
         }
         Ok(())
     }

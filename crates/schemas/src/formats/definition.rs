@@ -12,7 +12,7 @@ const DEPTH_MAX: usize = 32;
 const COUNT_MAX: usize = 500;
 const BYTES_MAX: usize = 16 << 20;
 
-/// The text of a schema, with the schemas that it refers to. Cheap to clone.
+/// The text of a schema and its references. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Definition {
     pub(crate) text: Arc<str>,
@@ -38,7 +38,7 @@ pub(crate) fn fingerprint(of: impl Hash) -> u128 {
 }
 
 impl Definition {
-    /// A schema that stands alone.
+    /// Creates a schema without references.
     pub fn new(text: impl Into<Arc<str>>) -> Definition {
         let text = text.into();
         Definition {
@@ -48,8 +48,9 @@ impl Definition {
         }
     }
 
-    /// This schema with one that it calls `name` (the full name of an Avro type, the URL of a `$ref`), and that the
-    /// registry keeps under `subject`. It is registered there, or looked up, before this one is.
+    /// Adds a reference. `name` is how this schema refers to it (the full name of an Avro type, or the URL of
+    /// a `$ref`), and `subject` is where it is registered. References are registered or looked up before this
+    /// schema.
     #[must_use]
     pub fn with_reference(mut self, name: &str, subject: &str, definition: Definition) -> Definition {
         self.fingerprint = fingerprint((self.fingerprint, name, subject, definition.fingerprint));
@@ -62,7 +63,7 @@ impl Definition {
         self
     }
 
-    /// Its own text.
+    /// Returns the schema text, without its references.
     pub fn text(&self) -> &str {
         &self.text
     }
@@ -154,7 +155,7 @@ impl<'a> Walk<'a> {
     pub(super) fn resolve(&mut self, schema: Schema, depth: usize) -> Result<Definition, RegistryError> {
         if schema.schema_type != self.schema_type {
             return Err(RegistryError::Schema(format!(
-                "its schema is of type {:?}, and not {:?}",
+                "the schema type is {:?}, expected {:?}",
                 schema.schema_type, self.schema_type
             )));
         }
@@ -166,7 +167,7 @@ impl<'a> Walk<'a> {
         self.count += 1;
         if depth > DEPTH_MAX || self.count > COUNT_MAX || self.bytes > BYTES_MAX {
             return Err(RegistryError::Schema(format!(
-                "the references of its schema go deeper than {DEPTH_MAX}, or are more than {COUNT_MAX} or 16 MiB"
+                "schema references exceed the limits: depth {DEPTH_MAX}, {COUNT_MAX} schemas, 16 MiB"
             )));
         }
         let mut definition = Definition::new(schema.text);

@@ -49,15 +49,15 @@ pub(crate) struct Caches {
 pub(crate) fn registry<'a>(context: &SerdeContext<'a>) -> Result<&'a Registry, SerdeError> {
     context.resources.get().ok_or_else(|| {
         SerdeError::Unavailable(
-            "its format needs a schema registry; give `Registry::resources` to the client or the streams, and read \
-             with `decode`"
+            "this format requires a schema registry; pass `Registry::resources` to the client or streams \
+             configuration, and read with `decode`"
                 .to_owned(),
         )
     })
 }
 
 fn parse<P: Parsed>(definition: Definition) -> Result<AnyParsed, RegistryError> {
-    let unusable = |error| RegistryError::Schema(format!("the registry's schema cannot be used: {error}"));
+    let unusable = |error| RegistryError::Schema(format!("unusable schema in the registry: {error}"));
     Ok(Arc::new(P::parse(definition).map_err(unusable)?))
 }
 
@@ -74,13 +74,13 @@ pub(crate) fn read_header<'a, P: Parsed>(
 ) -> Result<(Arc<P>, &'a [u8]), SerdeError> {
     let Some(([0, id @ ..], payload)) = bytes.ok_or(SerdeError::Null)?.split_first_chunk::<5>() else {
         return Err(SerdeError::invalid(
-            "it does not begin with a zero and the id of a schema: it was not written through a registry",
+            "missing magic byte and schema id: the data was not serialized with a schema registry",
         ));
     };
     let (registry, id) = (registry(context)?, i32::from_be_bytes(*id));
     if id < 0 {
         return Err(SerdeError::Invalid(format!(
-            "it names the schema {id}, and no id is below 0"
+            "invalid schema id {id}: must not be negative"
         )));
     }
     let cache = &registry.caches.by_id;
@@ -125,7 +125,7 @@ pub(crate) fn write_header<P: Parsed>(
         Part::Value => (config.value_subject_name_strategy, "value"),
     };
     let nameless =
-        || SerdeError::invalid("its subject is to be named after its schema, which has no name or title");
+        || SerdeError::invalid("the subject name strategy requires a schema with a name or title");
     let subject = match strategy {
         SubjectNameStrategy::Topic => [context.topic, "-", suffix],
         SubjectNameStrategy::Record => [name.ok_or_else(nameless)?, "", ""],
@@ -199,7 +199,7 @@ impl<T> PerType<T> {
                 .entry(schema as usize)
                 .or_insert_with(|| Box::leak(Box::new(make(definition))))
         });
-        let unusable = |error| SerdeError::Invalid(format!("the schema of its type cannot be used: {error}"));
+        let unusable = |error| SerdeError::Invalid(format!("unusable schema for this type: {error}"));
         made.as_ref().map_err(unusable)
     }
 }
@@ -225,7 +225,7 @@ pub(crate) fn read_long(input: &mut &[u8]) -> Result<i64, SerdeError> {
             return Ok((read >> 1).cast_signed() ^ -(read & 1).cast_signed());
         }
     }
-    Err(SerdeError::invalid("it has a number without an end"))
+    Err(SerdeError::invalid("unterminated varint"))
 }
 
 #[cfg(test)]

@@ -64,7 +64,7 @@ fn ever_new_ids_fill_a_queue_and_no_more() {
     let registry = server.registry();
     let waiting = (0..5000).filter(|id| matches!(try_to_read(&registry, *id), Err(SerdeError::Waiting(_))));
     assert!((256..=257).contains(&waiting.count()));
-    assert_unavailable(try_to_read(&registry, 5001), "wait for it already");
+    assert_unavailable(try_to_read(&registry, 5001), "are already queued");
 }
 
 #[test]
@@ -96,8 +96,8 @@ fn what_is_not_the_fault_of_the_record_is_unavailable() {
             "who?",
         ),
         (reply(404, &json!("a proxy has no such path")), "error 404"),
-        (reply(200, &json!("a page")), "cannot be read"),
-        ("SSH-2.0\r\n".to_owned(), "not answer in HTTP"),
+        (reply(200, &json!("a page")), "invalid response"),
+        ("SSH-2.0\r\n".to_owned(), "not valid HTTP"),
         (
             "HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n{".to_owned(),
             "end of file",
@@ -237,7 +237,7 @@ fn references_that_go_round_come_to_an_end() {
     let round =
         json!({ "subject": "s", "version": 1, "id": 1, "schema": "\"long\"", "references": references });
     let server = Server::start(move |_| reply(200, &round));
-    assert_invalid(read(&server.registry(), 1), "deeper than 32");
+    assert_invalid(read(&server.registry(), 1), "depth 32");
     assert_eq!(server.asked().len(), 34);
 }
 
@@ -272,6 +272,6 @@ async fn an_empty_subject_is_refused_before_it_can_mean_the_whole_registry() {
             .unwrap_err(),
         registry.delete_subject("", Deletion::Soft).await.unwrap_err(),
     ] {
-        assert!(error.to_string().contains("cannot be empty"), "{error}");
+        assert!(error.to_string().contains("must not be empty"), "{error}");
     }
 }

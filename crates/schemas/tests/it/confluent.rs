@@ -304,7 +304,7 @@ fn protobuf_by_the_descriptors_of_the_registry() {
     );
     let shelf = binary(&VECTORS["shelf"]["bytes"]);
     let as_bill = decode::<Protobuf<Bill>>(&replaying("shelf", "reading").registry(), &shelf);
-    assert_invalid(as_bill, "it is a `shop.Shelf`, and not a `shop.Bill`");
+    assert_invalid(as_bill, "the message type is `shop.Shelf`, expected `shop.Bill`");
 }
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]

@@ -173,14 +173,14 @@ fn avro_takes_what_people_write_and_says_where_they_went_wrong() {
     let edited = json!({"id": {"long": 1}, "tag": null, "sum": 0.1, "at": "1970-01-01T01:00:00.001+01:00"});
     assert_eq!(write(&codec, &edited).unwrap(), b"\x02\x02\x02\x02\x0a\x02\x02");
     for (value, words) in [
-        (json!({}), "`/id`: it is missing"),
-        (json!({"id": 1, "tga": 1}), "`/tga`: the record has no such field"),
+        (json!({}), "`/id`: missing field"),
+        (json!({"id": 1, "tga": 1}), "`/tga`: unknown field"),
         (json!({"id": 1.5}), "one of the types int, long"),
         (json!({"id": 1, "sum": "0.001"}), "2 of them after the point"),
         (json!({"id": 1, "sum": 100}), "at most 4 digits"),
         (
             json!({"id": 1, "at": "2024-02-30T00:00:00Z"}),
-            "`/at`: it has to be a time",
+            "`/at`: must be a timestamp",
         ),
     ] {
         refused(write(&codec, &value), words);
@@ -201,26 +201,26 @@ fn no_avro_record_or_schema_unfolds_without_bound() {
         )
     });
     let cases: [(Value, &[u8], &str); 8] = [
-        (json!({"type": "array", "items": "null"}), many, "unfolds"),
+        (json!({"type": "array", "items": "null"}), many, "limit for its input size"),
         (
             json!({"type": "array", "items": record("E", &[])}),
             many,
-            "unfolds",
+            "limit for its input size",
         ),
-        (doubling, b"", "unfolds"),
+        (doubling, b"", "limit for its input size"),
         (record("R", &[("r", json!("R"))]), b"", "deeper"),
         (
             record("R", &[("r", json!(["null", "R"]))]),
             &[2; 10_000],
             "deeper",
         ),
-        (json!("string"), many, "too early"),
+        (json!("string"), many, "unexpected end of data"),
         (
             json!({"type": "fixed", "name": "F", "size": u64::MAX}),
             b"",
-            "too early",
+            "unexpected end of data",
         ),
-        (json!("int"), b"\0\0", "1 bytes more"),
+        (json!("int"), b"\0\0", "1 trailing bytes"),
     ];
     for (schema, bytes, words) in cases {
         refused(avro(&schema).decode(bytes, Style::Plain), words);
@@ -237,7 +237,7 @@ fn no_avro_record_or_schema_unfolds_without_bound() {
             &avro(&twins),
             &(0..45).fold(json!(1), |inner, _| json!({"n": inner})),
         ),
-        "unfolds",
+        "limit for its input size",
     );
     refused(codec(SchemaType::Avro, &"[".repeat(100_000), &[]), "recursion");
     refused(
@@ -276,7 +276,7 @@ fn protobuf_text_has_its_known_types_and_counts_messages_as_java_does() {
         "p.A.B",
         "as Python counts"
     );
-    refused(codec.decode(&[2, 2], Style::Plain), "does not have");
+    refused(codec.decode(&[2, 2], Style::Plain), "message index does not exist");
     refused(
         codec.encode(1, &json!({}), Style::Plain, Some("google.type.Date")),
         "no message",
@@ -335,7 +335,7 @@ fn no_protobuf_record_or_schema_unfolds_without_bound() {
         ),
         (
             "message A { repeated E e = 1; message E { option map_entry = true; } }".to_owned(),
-            "no entry",
+            "not a valid map entry",
         ),
         ("enum E {} message A { E e = 1; }".to_owned(), "no value"),
         ("\nmessage A { int32 = 1; }".to_owned(), "line 2"),
@@ -348,7 +348,7 @@ fn no_protobuf_record_or_schema_unfolds_without_bound() {
             &STANDARD.encode(b"\x22\0".repeat(500_000)),
             &[],
         ),
-        "unfolds",
+        "limit for its input size",
     );
     let wide: String = (3..2000)
         .map(|number| format!("int32 f{number} = {number};"))
@@ -358,7 +358,7 @@ fn no_protobuf_record_or_schema_unfolds_without_bound() {
     );
     let codec = proto(&text).unwrap();
     let read = |bytes: &[u8]| codec.decode(&[&[0], bytes].concat(), Style::Plain);
-    refused(read(&b"\x0a\0".repeat(10_000)), "unfolds");
+    refused(read(&b"\x0a\0".repeat(10_000)), "limit for its input size");
     let codec = proto(&text.replace(&wide, "")).unwrap();
     let read = |bytes: &[u8]| codec.decode(&[&[0], bytes].concat(), Style::Plain);
     read(&(0..60).fold(Vec::new(), |inner, _| sized(1, &inner))).unwrap();
@@ -367,7 +367,7 @@ fn no_protobuf_record_or_schema_unfolds_without_bound() {
         "deeper",
     );
     refused(read(&[0x0b; 10_000]), "deeper");
-    refused(read(b"\x0a\xff\xff\xff\xff\x0f"), "too early");
+    refused(read(b"\x0a\xff\xff\xff\xff\x0f"), "unexpected end of data");
     // The name and the bytes of an `Any` may come apart, and are merged.
     let packed = |inner: Vec<u8>, _| [sized(2, &sized(1, b"/A")), sized(2, &sized(2, &inner))].concat();
     refused(read(&(0..2000).fold(Vec::new(), packed)), "deeper");
@@ -389,11 +389,11 @@ fn json_is_validated_within_bounds_and_nothing_is_fetched() {
     let modern = json!({"$schema": "https://json-schema.org/draft/2020-12/schema", "prefixItems": [{"$ref": "#n"}],
         "unevaluatedItems": false, "$defs": {"n": {"$anchor": "n", "type": "integer"}}});
     write(&rules(&modern), &json!([1])).unwrap();
-    refused(write(&rules(&modern), &json!([1, 2])), "breaks");
+    refused(write(&rules(&modern), &json!([1, 2])), "schema violation");
     for url in ["file:///etc/passwd", "http://127.0.0.1:1/a"] {
         refused(
             write(&rules(&json!({"$ref": url})), &json!(1)),
-            "nothing else is fetched",
+            "remote schemas are not fetched",
         );
     }
     let chain = |length: usize, width: usize| {
@@ -405,18 +405,18 @@ fn json_is_validated_within_bounds_and_nothing_is_fetched() {
         rules(&json!({"allOf": [to(0)], "definitions": levels}))
     };
     write(&chain(190, 1), &json!(1)).unwrap();
-    refused(write(&chain(190, 1), &json!("a")), "breaks");
+    refused(write(&chain(190, 1), &json!("a")), "schema violation");
     for codec in [
         chain(60, 2),
         chain(5000, 1),
         rules(&json!({"not": {"$ref": "#"}})),
     ] {
-        refused(write(&codec, &json!(1)), "too much");
+        refused(write(&codec, &json!(1)), "too many branches");
     }
     refused(tree.decode(&[b'['; 10_000], Style::Plain), "recursion");
     refused(
         tree.decode(&br#"{"":0},"#.repeat(200_000), Style::Plain),
-        "unfolds",
+        "limit for its input size",
     );
 }
 
@@ -450,7 +450,7 @@ fn a_pattern_is_paid_for_by_its_states_and_by_how_often_it_looks_around() {
     ] {
         let error = check(pattern, "ab".repeat(200_000)).unwrap_err().to_string();
         assert!(
-            error.contains("too much") || error.contains("cannot be used"),
+            error.contains("too many branches") || error.contains("unusable schema"),
             "{pattern}: {error}"
         );
     }
@@ -470,7 +470,7 @@ fn a_pattern_is_paid_for_by_its_states_and_by_how_often_it_looks_around() {
             write(&rules(&schema), &named)
                 .unwrap_err()
                 .to_string()
-                .contains("too much")
+                .contains("too many branches")
         );
     }
     assert!(rules(&json!({"pattern": "a{9999}"})).weight() > 1 << 20);
@@ -484,14 +484,14 @@ fn long_names_are_not_copied_for_each_part_under_them() {
         &json!({}),
     )
     .unwrap_err();
-    assert!(error.to_string().contains("too long names"), "{error}");
+    assert!(error.to_string().contains("paths are too long"), "{error}");
     let error = write(
         &rules(&json!({"additionalProperties": {"anyOf": parts}})),
         &json!({long: 1}),
     )
     .unwrap_err();
     assert!(
-        error.to_string().contains("a smaller value is told where"),
+        error.to_string().contains("too large to report the location"),
         "{error}"
     );
 }

@@ -29,7 +29,7 @@ async fn registered(registry: &Registry, schema_type: SchemaType, text: &str) ->
 #[test]
 fn without_registering_a_schema_has_to_be_there() {
     let careful = Registry::new(mock("careful").auto_register_schemas(false)).unwrap();
-    assert_invalid(encode(&careful, "t", Avro(order())), "no such subject");
+    assert_invalid(encode(&careful, "t", Avro(order())), "subject not found");
     let written = encode(&Registry::of("mock://careful").unwrap(), "t", Avro(order())).unwrap();
     assert_eq!(encode(&careful, "t", Avro(order())).unwrap(), written);
 }
@@ -89,23 +89,23 @@ async fn avro_that_claims_more_than_it_has_is_invalid() {
     let list = r#"{"type":"record","name":"L","fields":[{"name":"next","type":["null","L"]}]}"#;
     let huge = [0xfe, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x7f];
     for (schema, payload, words) in [
-        (r#""string""#, &huge[..], "ends before"),
-        (r#"{"type":"array","items":"null"}"#, &huge, "far more values"),
-        (list, &[2; 100_000], "nests too deeply"),
-        (list, &[4], "choice 2 of 2"),
-        (r#""long""#, &[0xff; 11], "without an end"),
-        ("{", &[], "schema cannot be used"),
+        (r#""string""#, &huge[..], "unexpected end of data"),
+        (r#"{"type":"array","items":"null"}"#, &huge, "too many values"),
+        (list, &[2; 100_000], "nested too deeply"),
+        (list, &[4], "index 2 is out of range for 2 entries"),
+        (r#""long""#, &[0xff; 11], "unterminated varint"),
+        ("{", &[], "unusable schema"),
     ] {
         let id = registered(&registry, SchemaType::Avro, schema).await;
         assert_invalid(decode::<AvroValue>(&registry, &framed(id, payload)), words);
     }
     assert_invalid(
         decode::<AvroValue>(&registry, b"plain text"),
-        "not written through a registry",
+        "not serialized with a schema registry",
     );
     assert_invalid(
         decode::<JsonSchema<Value>>(&registry, &framed(1, b"1")),
-        "of type Avro",
+        "schema type is Avro",
     );
 }
 
@@ -203,7 +203,7 @@ async fn json_is_validated_by_its_references_and_nothing_else_is_fetched() {
     );
     assert_invalid(
         decode::<JsonSchema<Value>>(&strict, &bytes),
-        "nothing else is fetched",
+        "remote schemas are not fetched",
     );
     assert!(decode::<JsonSchema<Value>>(&lax, &bytes).is_ok() && elsewhere.asked().is_empty());
 }
@@ -280,7 +280,7 @@ async fn a_record_goes_through_a_broker() {
         (Avro("ada".to_owned()), Protobuf(bill()))
     );
     let error = records[0].key_as::<Avro<String>>().unwrap_err();
-    assert!(error.to_string().contains("needs a schema registry"), "{error}");
+    assert!(error.to_string().contains("requires a schema registry"), "{error}");
 }
 
 #[test]

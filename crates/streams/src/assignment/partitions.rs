@@ -66,7 +66,7 @@ pub(crate) fn derive(plan: &Plan, mut counts: Counts) -> Result<Counts> {
         });
         let (topic, count) = found.ok_or_else(|| {
             StreamsError::invalid(format!(
-                "nothing says how many partitions `{first}` needs; give it a number"
+                "cannot determine the partition count of `{first}`; set it explicitly"
             ))
         })?;
         open.retain(|other| **other != topic);
@@ -78,7 +78,8 @@ pub(crate) fn derive(plan: &Plan, mut counts: Counts) -> Result<Counts> {
             if numbers.len() > 1 {
                 let said = |topic: &Arc<str>| format!("`{topic}` has {}", counts.get(topic).unwrap_or(&0));
                 return Err(StreamsError::invalid(format!(
-                    "topics that are joined need as many partitions as each other, but {}; repartition one of them",
+                    "joined topics must be co-partitioned, but their partition counts differ: {}; \
+                     repartition one of them",
                     set.iter().map(said).collect::<Vec<_>>().join(" and ")
                 )));
             }

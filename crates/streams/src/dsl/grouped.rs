@@ -9,29 +9,29 @@ use super::{Change, KeyPartitioner, Materialized, NullKeys, Stream, StreamsBuild
 use crate::record::Storable;
 use crate::topology::Node;
 
-/// A stream by its keys, to be aggregated: Java's `KGroupedStream`.
+/// A stream grouped by key, ready for aggregation: Java's `KGroupedStream`.
 ///
-/// Records whose key is null are left out and counted. Every value counts, a `None` too, where Java leaves nulls out. A
-/// result has the newest timestamp of all that went into it; one whose bytes are null deletes its key.
+/// Records with a null key are dropped and counted. Unlike in Java, null values (`None`) are aggregated. A
+/// result has the largest timestamp of its inputs. A result that serializes to null deletes its key.
 #[derive(Clone)]
-#[must_use = "it is not aggregated"]
+#[must_use = "a grouped stream does nothing until it is aggregated"]
 pub struct GroupedStream<K, V> {
     pub(crate) stream: Stream<K, V>,
 }
 
 impl<K: Storable, V: Storable> GroupedStream<K, V> {
-    /// Names the repartition topic, where one is needed. All aggregations of the result share it; otherwise each has its
-    /// own, named after its store.
+    /// Names the repartition topic, if one is needed, and shares it among all aggregations of the returned
+    /// stream. By default each aggregation has its own, named after its store.
     pub fn named(&self, name: &str) -> GroupedStream<K, V> {
         self.partitioned(name).group_by_key()
     }
 
-    /// How many records each key has had.
+    /// Counts the records per key.
     pub fn count(&self, store: impl Into<Materialized>) -> Table<K, i64> {
         self.fold(&store.into(), |_, _, count| Some(count.unwrap_or(0) + 1))
     }
 
-    /// Each key's first value, combined with each that follows: `reduce(so_far, value)`.
+    /// Combines the values per key with `reduce(aggregate, value)`, starting from the first value.
     pub fn reduce(
         &self,
         store: impl Into<Materialized>,
@@ -43,7 +43,7 @@ impl<K: Storable, V: Storable> GroupedStream<K, V> {
         })
     }
 
-    /// For each key what `initial` makes, with each value added to it: `add(key, value, so_far)`.
+    /// Aggregates the values per key with `add(key, value, aggregate)`, starting from `initial()`.
     pub fn aggregate<A: Storable>(
         &self,
         store: impl Into<Materialized>,
@@ -55,7 +55,7 @@ impl<K: Storable, V: Storable> GroupedStream<K, V> {
         })
     }
 
-    /// Begins an aggregation of several streams into one store; `add` is how this one's values go into it.
+    /// Starts a cogroup, which aggregates several streams into one store. `add` is this stream's aggregator.
     pub fn cogroup<A: Storable>(
         &self,
         add: impl Fn(&K, V, A) -> A + Send + Sync + 'static,
@@ -90,9 +90,10 @@ type Initial<A> = Arc<dyn Fn() -> A + Send + Sync>;
 type Member<K, A> =
     Rc<dyn Fn(&str, Option<&KeyPartitioner>, &TableStore<K, A>, Initial<A>) -> Node<K, Change<A>>>;
 
-/// Streams with keys `K` that go into one aggregate `A` for each key: one store, where joins would take several.
+/// Several grouped streams aggregated into one value `A` per key: Java's `CogroupedKStream`. It needs one
+/// store, where joins would need several.
 #[derive(Clone)]
-#[must_use = "it is not aggregated"]
+#[must_use = "a cogrouped stream does nothing until it is aggregated"]
 pub struct Cogrouped<K, A> {
     builder: StreamsBuilder,
     partitioner: Option<KeyPartitioner>,
@@ -100,7 +101,7 @@ pub struct Cogrouped<K, A> {
 }
 
 impl<K: Storable, A: Storable> Cogrouped<K, A> {
-    /// One more stream, and how its values go into the aggregate. All must have as many partitions as each other.
+    /// Adds a stream and its aggregator. All streams must be co-partitioned.
     pub fn cogroup<V: Storable>(
         mut self,
         other: &GroupedStream<K, V>,
@@ -127,8 +128,9 @@ impl<K: Storable, A: Storable> Cogrouped<K, A> {
         self
     }
 
-    /// For each key what `initial` makes, with the values of all streams added. A stream that has to be repartitioned,
-    /// and is not [named](GroupedStream::named), goes through `APPLICATION-STORE-PLACE-repartition`, the first at 0.
+    /// Aggregates the values of all streams per key, starting from `initial()`. A stream that needs
+    /// repartitioning and is not [named](GroupedStream::named) uses the topic
+    /// `APPLICATION-STORE-INDEX-repartition`, with streams indexed from 0.
     pub fn aggregate(
         &self,
         store: impl Into<Materialized>,

@@ -8,17 +8,17 @@ use super::updates::TableStore;
 use super::{Change, GroupedStream, Materialized, Stream, Table};
 use crate::record::{Data, Storable};
 
-/// The entries of a table by another key, to be aggregated: Java's `KGroupedTable`.
+/// A table regrouped by a new key, ready for aggregation: Java's `KGroupedTable`.
 ///
-/// Where an entry stays with its key, its old value is subtracted and its new one added in one step, so no result between
-/// the two is seen (KIP-904). Entries whose key or value is null there are left out. A key whose last entry has gone
-/// keeps what is left of its aggregate, such as a count of 0.
+/// If an update keeps its grouping key, the old value is subtracted and the new one added in one step, with
+/// no intermediate result (KIP-904). Entries with a null grouping key or value are dropped. A key keeps its
+/// aggregate, such as a count of 0, after its last entry is removed.
 #[derive(Clone)]
-#[must_use = "it is not aggregated"]
+#[must_use = "a grouped table does nothing until it is aggregated"]
 pub struct GroupedTable<K, V>(GroupedStream<K, Change<V>>);
 
 impl<K: Data, V: Data> Table<K, V> {
-    /// The entries with another key and value, for an aggregation. They go through a repartition topic.
+    /// Regroups the entries by a new key and value for aggregation, through a repartition topic.
     pub fn group_by<K2: Data + PartialEq, V2: Data>(
         &self,
         select: impl Fn(&K, V) -> (K2, V2) + Send + Sync + 'static,
@@ -50,18 +50,19 @@ fn regrouped<K: PartialEq, V>(
 }
 
 impl<K: Storable, V: Storable> GroupedTable<K, V> {
-    /// Names the repartition topic. All aggregations of the result share it; otherwise each has its own, named after its
-    /// store.
+    /// Names the repartition topic and shares it among all aggregations of the returned table. By default
+    /// each aggregation has its own, named after its store.
     pub fn named(&self, name: &str) -> GroupedTable<K, V> {
         GroupedTable(self.0.named(name))
     }
 
-    /// How many entries each key has.
+    /// Counts the entries per key.
     pub fn count(&self, store: impl Into<Materialized>) -> Table<K, i64> {
         self.aggregate(store, || 0, |_, _, count| count + 1, |_, _, count| count - 1)
     }
 
-    /// Each key's first value, combined with those that come and go: `add(so_far, new)` and `subtract(so_far, old)`.
+    /// Combines the values per key with `add(aggregate, new)` and `subtract(aggregate, old)`, starting from
+    /// the first value.
     pub fn reduce(
         &self,
         store: impl Into<Materialized>,
@@ -75,8 +76,8 @@ impl<K: Storable, V: Storable> GroupedTable<K, V> {
         self.fold(&store.into(), add, move |_, old, so_far| subtract(so_far, old))
     }
 
-    /// For each key what `initial` makes, with the values that come and go: `add(key, new, so_far)` and
-    /// `subtract(key, old, so_far)`.
+    /// Aggregates the values per key with `add(key, new, aggregate)` and `subtract(key, old, aggregate)`,
+    /// starting from `initial()`.
     pub fn aggregate<A: Storable>(
         &self,
         store: impl Into<Materialized>,
@@ -159,7 +160,7 @@ pub(super) fn append(
 impl<V: Decode> Decode for Change<V> {
     fn decode(context: &SerdeContext<'_>, bytes: Option<&[u8]>) -> Result<Change<V>, SerdeError> {
         let parts = bytes.map_or(Some([None, None]), parts);
-        let [new, old] = parts.ok_or_else(|| SerdeError::invalid("it is not a change of a table"))?;
+        let [new, old] = parts.ok_or_else(|| SerdeError::invalid("invalid table change record"))?;
         Ok(Change {
             new: Option::decode(context, new)?,
             old: Option::decode(context, old)?,

@@ -11,9 +11,9 @@ use crate::record::{Data, Record, Storable};
 use crate::state::KeyValue;
 use crate::topology::Node;
 
-/// A table of which every instance has all partitions: Java's `GlobalKTable`. Streams join it by any key, without being
-/// repartitioned. It is read whole before anything is processed, and later updates count as they arrive, whatever their
-/// timestamps.
+/// A table that is fully replicated to every instance: Java's `GlobalKTable`. Streams can join it on any key
+/// without repartitioning. It is loaded completely before processing starts. Later updates apply on arrival,
+/// regardless of their timestamps.
 #[derive(Clone)]
 pub struct GlobalTable<K, V> {
     builder: StreamsBuilder,
@@ -21,7 +21,7 @@ pub struct GlobalTable<K, V> {
 }
 
 impl StreamsBuilder {
-    /// The last value of each key of all partitions of a topic. The topic itself is the store's changelog.
+    /// Creates a global table from all partitions of a topic. The topic also serves as the store's changelog.
     pub fn global_table<K: Storable, V: Storable>(
         &self,
         topic: &str,
@@ -58,11 +58,11 @@ pub(super) fn left<V, T, R>(join: impl Fn(V, Option<T>) -> R + Send + Sync + 'st
 }
 
 impl<K: Storable, V: Storable> Stream<K, V> {
-    /// Each record whose key has a value in the table at that moment, joined with it. Updates of the table have no
-    /// results of their own. A record whose key is null is left out and counted.
+    /// Inner stream-table join: joins each record with the table's current value for its key. Table updates
+    /// produce no results. Records with a null key are dropped and counted.
     ///
-    /// Both must have as many partitions as each other. Where the stream's keys may have changed, it goes through
-    /// `APPLICATION-NAME-repartition`.
+    /// The stream and the table must be co-partitioned. If the stream's keys may have changed, it is
+    /// repartitioned through `APPLICATION-NAME-repartition`.
     pub fn join_table<T: Data, R: Data>(
         &self,
         table: &Table<K, T>,
@@ -72,7 +72,8 @@ impl<K: Storable, V: Storable> Stream<K, V> {
         self.look_up_in_table(table, name, Join::Inner, inner(join))
     }
 
-    /// As [`Stream::join_table`], but every record has a result, one with a null key too (KIP-962).
+    /// Left join: like [`Stream::join_table`], but every record produces a result, even with a null key
+    /// (KIP-962).
     pub fn left_join_table<T: Data, R: Data>(
         &self,
         table: &Table<K, T>,
@@ -109,8 +110,8 @@ impl<K: Storable, V: Storable> Stream<K, V> {
 }
 
 impl<K: Data, V: Data> Stream<K, V> {
-    /// Each record for which the global table has a value, joined with it. `select` gives the key to look up, or an
-    /// `Option` of it; a record that has none is left out and counted.
+    /// Inner join with a global table. `select` returns the key to look up, or an `Option` of it. Records
+    /// without a lookup key are dropped and counted.
     pub fn join_global<G: Data, T: Data, R: Data, S: Into<Option<G>>>(
         &self,
         table: &GlobalTable<G, T>,
@@ -120,7 +121,7 @@ impl<K: Data, V: Data> Stream<K, V> {
         self.look_up_in_global(table, selector(select), Join::Inner, inner(join))
     }
 
-    /// As [`Stream::join_global`], but every record has a result.
+    /// Left join: like [`Stream::join_global`], but every record produces a result.
     pub fn left_join_global<G: Data, T: Data, R: Data, S: Into<Option<G>>>(
         &self,
         table: &GlobalTable<G, T>,
@@ -174,11 +175,11 @@ fn forward_joined<K: Data, V, T, R: Data>(
 }
 
 impl<K: Storable, V: Data> Table<K, V> {
-    /// The keys that have a value in both tables, joined. An update of either is one of the result, with the newer of the
-    /// two timestamps. Both must have as many partitions as each other.
+    /// Inner table-table join on the key. An update to either table updates the result, with the later of the
+    /// two timestamps. The tables must be co-partitioned.
     ///
-    /// The result always has a store. It says what the result was before, which the two tables cannot while their caches
-    /// hold updates, and so keeps right the aggregations that follow.
+    /// The result is always materialized. Downstream aggregations need the previous result, which the input
+    /// tables cannot provide while their caches hold updates.
     pub fn join<T: Data, R: Storable>(
         &self,
         other: &Table<K, T>,
@@ -189,7 +190,7 @@ impl<K: Storable, V: Data> Table<K, V> {
         self.join_by_key(other, &store.into(), Arc::new(join))
     }
 
-    /// As [`Table::join`], for all keys of this table.
+    /// Left join: like [`Table::join`], but every key of this table has a result.
     pub fn left_join<T: Data, R: Storable>(
         &self,
         other: &Table<K, T>,
@@ -200,7 +201,8 @@ impl<K: Storable, V: Data> Table<K, V> {
         self.join_by_key(other, &store.into(), Arc::new(join))
     }
 
-    /// As [`Table::join`], for all keys of either table: `join` gets at least one value.
+    /// Outer join: like [`Table::join`], but every key of either table has a result. `join` receives at least
+    /// one value.
     pub fn outer_join<T: Data, R: Storable>(
         &self,
         other: &Table<K, T>,

@@ -3,8 +3,9 @@
 use crate::state::{StoreHandle, Stored};
 use crate::topology::Topology;
 
-/// A store by its name. A `&str` is one that lies on the disk, has the changelog `APPLICATION-NAME-changelog`, and
-/// caches. Where its operation has to repartition, that topic is `APPLICATION-NAME-repartition`.
+/// The name and options of a state store. A `&str` converts to a persistent store with caching and the
+/// changelog `APPLICATION-NAME-changelog`. If the operation needs repartitioning, it uses the topic
+/// `APPLICATION-NAME-repartition`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct Materialized {
@@ -17,7 +18,7 @@ pub struct Materialized {
 }
 
 impl Materialized {
-    /// A store with the usual settings. Queries and tests find it by this name.
+    /// Creates the default options. Interactive queries and tests look the store up by `name`.
     pub fn new(name: impl Into<String>) -> Materialized {
         Materialized {
             name: name.into(),
@@ -28,25 +29,26 @@ impl Materialized {
         }
     }
 
-    /// Keeps it in memory: it is restored whole at every start.
+    /// Uses an in-memory store, which is fully restored on every start.
     pub fn in_memory(mut self) -> Materialized {
         self.is_in_memory = true;
         self
     }
 
-    /// Does without a changelog: what it holds is lost when its task moves.
+    /// Disables the changelog. The store's contents are lost when its task migrates.
     pub fn without_changelog(mut self) -> Materialized {
         self.is_logged = false;
         self
     }
 
-    /// Forwards every update at once. Otherwise each key's last update is forwarded, at the next commit.
+    /// Disables caching, so every update is forwarded immediately. With caching, only the last update per key
+    /// is forwarded, at the next commit.
     pub fn without_caching(mut self) -> Materialized {
         self.is_caching = false;
         self
     }
 
-    /// Gives the changelog a setting of topics, for when it is made.
+    /// Sets a topic configuration key that applies when the changelog is created.
     pub fn with_changelog_config(mut self, key: &str, value: &str) -> Materialized {
         self.changelog_configs.push((key.to_owned(), value.to_owned()));
         self

@@ -42,7 +42,7 @@ pub(crate) enum NullKeys {
     Keep,
 }
 
-/// Where streams and tables begin. A clone adds to the same topology.
+/// The entry point of the DSL: builds a topology from streams and tables. Clones add to the same topology.
 ///
 /// ```
 /// use gracchus_streams::StreamsBuilder;
@@ -61,12 +61,12 @@ pub(crate) enum NullKeys {
 pub struct StreamsBuilder(Rc<RefCell<Topology>>);
 
 impl StreamsBuilder {
-    /// One that reads nothing yet.
+    /// Creates an empty builder.
     pub fn new() -> StreamsBuilder {
         StreamsBuilder::default()
     }
 
-    /// The records of a topic, or of a [`Source`]. They are taken to be partitioned by their keys.
+    /// Creates a stream from a topic or a [`Source`]. The records are assumed to be partitioned by key.
     pub fn stream<K: Data + Decode, V: Data + Decode>(
         &self,
         source: impl Into<Source<K, V>>,
@@ -74,7 +74,8 @@ impl StreamsBuilder {
         Stream::new(self, self.add_source(source.into()))
     }
 
-    /// The last value of each key of a topic, in a store. A null value deletes; a record with a null key is left out.
+    /// Creates a table of the latest value per key in a topic. A null value is a tombstone; records with a
+    /// null key are dropped.
     pub fn table<K: Storable, V: Storable>(
         &self,
         source: impl Into<Source<Option<K>, Option<V>>>,
@@ -101,12 +102,14 @@ impl StreamsBuilder {
         store.into().add_to(&mut self.topology(), kind)
     }
 
-    /// The store of a name, that of a table too, where it is of the kind and the types asked for.
+    /// Returns the store with this name, including a table's store, if it has the requested store, key and
+    /// value types.
     pub fn store<S: Stored>(&self, name: &str) -> Option<StoreHandle<S>> {
         self.0.borrow().store(name)
     }
 
-    /// What was built so far. Mistakes, such as a name that is given twice, are told when it is run or described.
+    /// Returns the topology built so far. Errors, such as duplicate names, are reported when it is run or
+    /// described.
     pub fn build(&self) -> Topology {
         self.0.borrow().clone()
     }
@@ -124,7 +127,7 @@ impl StreamsBuilder {
     /// Notes the mistake where an operation is given a stream or a table of another builder.
     pub(crate) fn expect_same(&self, other: &StreamsBuilder) {
         if !Rc::ptr_eq(&self.0, &other.0) {
-            let words = "streams and tables of two builders are put together; make them with one";
+            let words = "cannot combine streams or tables from different builders; use one StreamsBuilder";
             self.topology().refuse(words);
         }
     }

@@ -8,13 +8,13 @@ use crate::processor::{Context, Processor, Setup};
 use crate::record::{Data, Record, Storable};
 use crate::topology::{Node, Sink, StoreId};
 
-/// Records with keys `K` and values `V`: Java's `KStream`. It may be used any number of times, and each use gets every
-/// record. Results have the timestamp and the headers of the record that they come from.
+/// A record stream with keys `K` and values `V`: Java's `KStream`. It can feed any number of operations, and
+/// each receives every record. Output records inherit the timestamp and headers of their input.
 ///
-/// An operation that may change keys only notes that. Records go through a repartition topic when an aggregation, a join
-/// or a table follows; so where keys stay, prefer the operations on values.
+/// A key-changing operation only marks the stream for repartitioning, which happens if an aggregation, a join
+/// or a table follows. Prefer the value-only operations when keys do not change.
 #[derive(Clone)]
-#[must_use = "its records go nowhere"]
+#[must_use = "records are discarded unless the stream has a downstream operation"]
 pub struct Stream<K, V> {
     pub(crate) builder: StreamsBuilder,
     pub(crate) node: Node<K, V>,
@@ -59,7 +59,7 @@ impl<K: Data, V: Data> Stream<K, V> {
         self.builder.add_step(kind, &[self.node], step)
     }
 
-    /// The records for which `keep` holds.
+    /// Keeps the records for which `keep` returns true.
     pub fn filter(&self, keep: impl Fn(&K, &V) -> bool + Send + Sync + 'static) -> Stream<K, V> {
         self.with_same_keys(self.step("KSTREAM-FILTER", move |record, context| {
             match keep(&record.key, &record.value) {
@@ -69,12 +69,12 @@ impl<K: Data, V: Data> Stream<K, V> {
         }))
     }
 
-    /// The records for which `leave_out` does not hold.
+    /// Drops the records for which `leave_out` returns true.
     pub fn filter_not(&self, leave_out: impl Fn(&K, &V) -> bool + Send + Sync + 'static) -> Stream<K, V> {
         self.filter(move |key, value| !leave_out(key, value))
     }
 
-    /// Another key and value for each record.
+    /// Maps each record to a new key and value.
     pub fn map<K2: Data, V2: Data>(
         &self,
         map: impl Fn(K, V) -> (K2, V2) + Send + Sync + 'static,
@@ -84,12 +84,12 @@ impl<K: Data, V: Data> Stream<K, V> {
         }))
     }
 
-    /// Another value for each record.
+    /// Maps each value to a new value.
     pub fn map_values<V2: Data>(&self, map: impl Fn(V) -> V2 + Send + Sync + 'static) -> Stream<K, V2> {
         self.map_values_with_key(move |_, value| map(value))
     }
 
-    /// Another value for each record, from its key too.
+    /// Maps each value to a new value, with read access to the key.
     pub fn map_values_with_key<V2: Data>(
         &self,
         map: impl Fn(&K, V) -> V2 + Send + Sync + 'static,
@@ -99,7 +99,7 @@ impl<K: Data, V: Data> Stream<K, V> {
         }))
     }
 
-    /// Any number of keys and values for each record.
+    /// Maps each record to zero or more records.
     pub fn flat_map<K2: Data, V2: Data, I: IntoIterator<Item = (K2, V2)>>(
         &self,
         map: impl Fn(K, V) -> I + Send + Sync + 'static,
@@ -117,7 +117,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         }))
     }
 
-    /// Any number of values for each record, each with its key. With an `Option` it filters and maps at once.
+    /// Maps each value to zero or more values with the same key. Return an `Option` to filter and map in one
+    /// step.
     pub fn flat_map_values<V2: Data, I: IntoIterator<Item = V2>>(
         &self,
         map: impl Fn(V) -> I + Send + Sync + 'static,
@@ -136,7 +137,7 @@ impl<K: Data, V: Data> Stream<K, V> {
         }))
     }
 
-    /// Another key and value for each record, or none.
+    /// Maps each record to a new key and value, or drops it on `None`.
     pub fn filter_map<K2: Data, V2: Data>(
         &self,
         map: impl Fn(K, V) -> Option<(K2, V2)> + Send + Sync + 'static,
@@ -144,7 +145,7 @@ impl<K: Data, V: Data> Stream<K, V> {
         self.flat_map(map)
     }
 
-    /// Another key for each record.
+    /// Sets a new key for each record.
     pub fn select_key<K2: Data>(
         &self,
         select: impl Fn(&K, &V) -> K2 + Send + Sync + 'static,
@@ -154,7 +155,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         }))
     }
 
-    /// The same records, each shown to `look` first. After a crash it may see one again, even with exactly once.
+    /// Calls `look` on each record and passes the record on. After a crash the call may be repeated, even
+    /// with exactly-once.
     pub fn peek(&self, look: impl Fn(&K, &V) + Send + Sync + 'static) -> Stream<K, V> {
         self.with_same_keys(self.step("KSTREAM-PEEK", move |record, context| {
             look(&record.key, &record.value);
@@ -162,7 +164,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         }))
     }
 
-    /// Gives each record to `take`. After a crash it may get one again, even with exactly once.
+    /// Calls `take` on each record; a terminal operation. After a crash the call may be repeated, even with
+    /// exactly-once.
     pub fn for_each(&self, take: impl Fn(K, V) + Send + Sync + 'static) {
         self.step::<(), ()>("KSTREAM-FOREACH", move |record, _| {
             take(record.key, record.value);
@@ -170,7 +173,7 @@ impl<K: Data, V: Data> Stream<K, V> {
         });
     }
 
-    /// The records of both; those of each stay in their order.
+    /// Merges two streams, preserving the order within each.
     pub fn merge(&self, other: &Stream<K, V>) -> Stream<K, V> {
         self.builder.expect_same(&other.builder);
         let parents = [self.node, other.node];
@@ -182,13 +185,14 @@ impl<K: Data, V: Data> Stream<K, V> {
         }
     }
 
-    /// Begins to part the records into branches, each record into the first that takes it.
+    /// Splits the stream into branches. Each record goes to the first branch that matches.
     pub fn split(&self) -> Branches<K, V> {
         Branches(self.clone())
     }
 
-    /// What a processor makes of the records. It may use `stores`, from [`StreamsBuilder::add_store`] or of tables, which
-    /// it is only to read. Nothing is repartitioned for it: where keys have changed, call [`Stream::repartition`] before.
+    /// Applies a processor to each record. It can access `stores`: those from [`StreamsBuilder::add_store`],
+    /// and table stores, which it must only read. The input is not repartitioned automatically: call
+    /// [`Stream::repartition`] first if keys have changed.
     pub fn process<P: Processor<K, V>>(
         &self,
         stores: &[StoreId],
@@ -198,7 +202,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         self.with_other_keys(builder.add_processor("KSTREAM-PROCESSOR", &[self.node], stores, make))
     }
 
-    /// The same for a processor that promises to forward only keys that it was given: no repartition has to follow.
+    /// Like [`Stream::process`], for a processor that does not change keys. The result is not marked for
+    /// repartitioning.
     pub fn process_values<P: Processor<K, V, Key = K>>(
         &self,
         stores: &[StoreId],
@@ -208,8 +213,8 @@ impl<K: Data, V: Data> Stream<K, V> {
         self.with_same_keys(builder.add_processor("KSTREAM-PROCESSVALUES", &[self.node], stores, make))
     }
 
-    /// Writes the records to a topic, or to a [`Sink`]. A topic that neither exists nor is made by the broker ends the
-    /// application.
+    /// Writes the records to a topic or a [`Sink`]. The application fails if the topic does not exist and the
+    /// broker does not auto-create it.
     pub fn to(&self, sink: impl Into<Sink<K, V>>)
     where
         K: Encode,
@@ -219,12 +224,12 @@ impl<K: Data, V: Data> Stream<K, V> {
             .add_sink(self.node, sink.into(), self.partitioner.as_ref());
     }
 
-    /// The records by their keys, for an aggregation.
+    /// Groups the records by their current key for aggregation.
     pub fn group_by_key(&self) -> GroupedStream<K, V> {
         GroupedStream { stream: self.clone() }
     }
 
-    /// The records by another key, for an aggregation. They go through a repartition topic.
+    /// Groups the records by a new key for aggregation, through a repartition topic.
     pub fn group_by<K2: Data>(
         &self,
         select: impl Fn(&K, &V) -> K2 + Send + Sync + 'static,
@@ -234,17 +239,19 @@ impl<K: Data, V: Data> Stream<K, V> {
 }
 
 impl<K: Storable, V: Storable> Stream<K, V> {
-    /// The same records through the topic `APPLICATION-NAME-repartition`, so that equal keys are in one task.
+    /// Repartitions the records through the topic `APPLICATION-NAME-repartition`, so that equal keys reach
+    /// the same task.
     pub fn repartition(&self, name: &str) -> Stream<K, V> {
         self.through((name, None), NullKeys::Keep)
     }
 
-    /// The same with a number of partitions, and so of tasks for what follows.
+    /// Like [`Stream::repartition`], with a partition count, which also sets the number of downstream tasks.
     pub fn repartition_into(&self, name: &str, partitions: i32) -> Stream<K, V> {
         self.through((name, Some(partitions)), NullKeys::Keep)
     }
 
-    /// The last value of each key. For tombstones there is [`Stream::to_table_with_tombstones`].
+    /// Converts the stream to a table of the latest value per key. For tombstones, use
+    /// [`Stream::to_table_with_tombstones`].
     pub fn to_table(&self, store: impl Into<Materialized>) -> Table<K, V> {
         self.map_values(Some).to_table_with_tombstones(store)
     }
@@ -284,7 +291,7 @@ impl<K: Storable, V: Storable> Stream<K, V> {
 }
 
 impl<K: Storable, V: Storable> Stream<K, Option<V>> {
-    /// The last value of each key, where `None` deletes: the way back from [`Table::to_stream`].
+    /// Converts the stream to a table in which `None` deletes the key: the inverse of [`Table::to_stream`].
     pub fn to_table_with_tombstones(&self, store: impl Into<Materialized>) -> Table<K, V> {
         let store = store.into();
         let stream = self.partitioned(&store.name, NullKeys::Drop);
@@ -293,12 +300,12 @@ impl<K: Storable, V: Storable> Stream<K, Option<V>> {
     }
 }
 
-/// What is left of a stream that is being split. Records that no branch takes are left out.
-#[must_use = "it has no branches yet"]
+/// A stream that is being split: Java's `BranchedKStream`. Records that match no branch are dropped.
+#[must_use = "a split does nothing until a branch is added"]
 pub struct Branches<K, V>(Stream<K, V>);
 
 impl<K: Data, V: Data> Branches<K, V> {
-    /// The records for which `takes` holds, of those that no earlier branch took.
+    /// Adds a branch for the records that match `takes` and no earlier branch.
     pub fn branch(&mut self, takes: impl Fn(&K, &V) -> bool + Send + Sync + 'static) -> Stream<K, V> {
         let fork = self.0.step("KSTREAM-BRANCH", move |record, context| {
             context.forward_to(usize::from(!takes(&record.key, &record.value)), record)
@@ -308,7 +315,7 @@ impl<K: Data, V: Data> Branches<K, V> {
         self.0.with_same_keys(taken)
     }
 
-    /// The records that no branch took.
+    /// Returns the records that match no branch.
     pub fn default_branch(self) -> Stream<K, V> {
         self.0
     }

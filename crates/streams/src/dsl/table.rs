@@ -87,12 +87,13 @@ impl<K: Storable, V: Storable> View<K, V> {
     }
 }
 
-/// A value `V` for each key `K`, which changes: Java's `KTable`. It may be used any number of times.
+/// A changelog stream that holds the latest value `V` per key `K`: Java's `KTable`. It can feed any number of
+/// operations.
 ///
-/// A table with a store forwards each key's last update at the next commit, unless it is
-/// [without caching](Materialized::without_caching); joins and queries see updates at once. Filters and mappings have no
-/// store: their functions run for the new and the old value of each update, and for each look-up, so they must give the
-/// same each time. [`Table::materialize`] gives them one.
+/// A materialized table forwards the last update per key at the next commit, unless [caching is
+/// disabled](Materialized::without_caching). Joins and queries see updates immediately. Filters and mappings
+/// are not materialized: their functions run on the new and old value of each update and on each lookup, so
+/// they must be deterministic. [`Table::materialize`] adds a store.
 #[derive(Clone)]
 pub struct Table<K, V> {
     pub(crate) builder: StreamsBuilder,
@@ -118,7 +119,7 @@ impl<K: Data, V: Data> Table<K, V> {
         Table { partitioner, ..self }
     }
 
-    /// Its updates; `None` is a tombstone, which a sink writes as null.
+    /// Converts the table to a stream of its updates. `None` is a tombstone, which a sink writes as null.
     pub fn to_stream(&self) -> Stream<K, Option<V>> {
         let node = self
             .builder
@@ -131,23 +132,23 @@ impl<K: Data, V: Data> Table<K, V> {
         }
     }
 
-    /// The entries for which `keep` holds. An update for which it does not becomes a tombstone.
+    /// Keeps the entries for which `keep` returns true. Other updates become tombstones.
     pub fn filter(&self, keep: impl Fn(&K, &V) -> bool + Send + Sync + 'static) -> Table<K, V> {
         let derive = move |key: &K, value| keep(key, &value).then_some(value);
         self.derive("KTABLE-FILTER", Arc::new(derive))
     }
 
-    /// The entries for which `leave_out` does not hold.
+    /// Drops the entries for which `leave_out` returns true.
     pub fn filter_not(&self, leave_out: impl Fn(&K, &V) -> bool + Send + Sync + 'static) -> Table<K, V> {
         self.filter(move |key, value| !leave_out(key, value))
     }
 
-    /// Another value for each entry. Tombstones stay tombstones.
+    /// Maps each value to a new value. Tombstones pass through unchanged.
     pub fn map_values<V2: Data>(&self, map: impl Fn(V) -> V2 + Send + Sync + 'static) -> Table<K, V2> {
         self.map_values_with_key(move |_, value| map(value))
     }
 
-    /// Another value for each entry, from its key too.
+    /// Maps each value to a new value, with read access to the key.
     pub fn map_values_with_key<V2: Data>(
         &self,
         map: impl Fn(&K, V) -> V2 + Send + Sync + 'static,
@@ -183,8 +184,8 @@ impl<K: Data, V: Data> Table<K, V> {
 }
 
 impl<K: Storable, V: Storable> Table<K, V> {
-    /// The same table in a [`KeyValue`] store of its own, for queries, or so that a costly mapping is not done again for
-    /// each look-up.
+    /// Materializes the table in its own [`KeyValue`] store, for interactive queries or to avoid repeating an
+    /// expensive mapping on each lookup.
     pub fn materialize(&self, store: impl Into<Materialized>) -> Table<K, V> {
         updates::table_of(
             &self.builder,

@@ -15,7 +15,7 @@ use crate::state::{KeyValue, KeyValueStore, StoreHandle, Touched};
 use crate::topology::Node;
 
 /// Why a record is left out.
-pub(crate) const NULL_KEY: &str = "its key is null";
+pub(crate) const NULL_KEY: &str = "null key";
 
 /// Makes a key's next aggregate of a value and its last; `None` is none.
 pub(super) type Fold<K, V, A> = Arc<dyn Fn(&K, V, Option<A>) -> Option<A> + Send + Sync>;

@@ -66,7 +66,7 @@ impl Classic {
             ClassicEvent::RebalanceNeeded => self.ask_again(),
             ClassicEvent::Assigned { assignment, .. } => {
                 let unreadable =
-                    || StreamsError::invalid("the leader of the group has assigned what cannot be read");
+                    || StreamsError::invalid("cannot decode the assignment from the group leader");
                 let verdict: Verdict = protocol::decode(&assignment).ok_or_else(unreadable)?;
                 if std::mem::take(&mut self.may_inherit) && self.is_outdated(&verdict) {
                     tracing::info!(
@@ -223,7 +223,7 @@ async fn assign(shared: &Shared, client: &Client, members: &Named) -> Result<Vec
     let (mut processes, mut hosts) = (BTreeMap::new(), Vec::new());
     for (id, bytes) in members {
         let unreadable =
-            || StreamsError::invalid(format!("member `{id}` of the group says what cannot be read"));
+            || StreamsError::invalid(format!("cannot decode the subscription of group member `{id}`"));
         let said: Subscription = protocol::decode(bytes).ok_or_else(unreadable)?;
         let process = *processes.entry(said.process).or_insert_with(|| {
             problem.lags.push(BTreeMap::new());
@@ -286,7 +286,7 @@ async fn changelogs(
     let all: Vec<TopicPartition> = tasks.iter().flat_map(of).collect();
     // One partition without a leader must not stop all tasks: then whoever has most is nearest.
     let extents = topics::extents(client, &all).await.unwrap_or_else(|error| {
-        tracing::warn!("tasks are assigned without knowing the ends of their changelogs: {error}");
+        tracing::warn!("cannot list changelog end offsets; assigning tasks without them: {error}");
         BTreeMap::new()
     });
     let sums = |task: &TaskId| {

@@ -28,8 +28,8 @@ pub(super) fn caught(work: impl FnOnce() -> Result) -> Result {
         let words = panic.downcast_ref::<String>().map(String::as_str);
         let words = words
             .or(panic.downcast_ref::<&str>().copied())
-            .unwrap_or("without words");
-        Err(StreamsError::Thread(format!("a thread has panicked: {words}")))
+            .unwrap_or("no message");
+        Err(StreamsError::Thread(format!("thread panicked: {words}")))
     })
 }
 
@@ -40,7 +40,7 @@ fn spawn(
     work: impl FnOnce(&Arc<Shared>, &Runtime) -> Result + Send + 'static,
     then: impl FnOnce(&Shared) + Send + 'static,
 ) -> Result<JoinHandle<()>> {
-    let refused = |error| StreamsError::Thread(format!("a thread cannot be started: {error}"));
+    let refused = |error| StreamsError::Thread(format!("cannot start a thread: {error}"));
     let shared = shared.clone();
     let spawned = std::thread::Builder::new().name(name.to_owned()).spawn(move || {
         let runtime = Builder::new_current_thread()
@@ -74,7 +74,9 @@ pub(super) fn start(shared: &Arc<Shared>, client: Client) -> Result<JoinHandle<(
                 .await
                 .is_err()
             {
-                tracing::warn!("closing takes too long: what is not committed will be processed again");
+                tracing::warn!(
+                    "shutdown timed out (default.api.timeout.ms); uncommitted records will be reprocessed"
+                );
                 shared.status.command(Command::Halt);
                 all.recv().await;
             }
@@ -218,7 +220,7 @@ pub(super) fn close_on_signals(shared: &Arc<Shared>) -> Result<JoinHandle<()>> {
                 tokio::select! {
                     _ = shared.status.reached(super::has_ended) => break,
                     heard = signal() => {
-                        heard.map_err(|error| StreamsError::Thread(format!("signals cannot be heard: {error}")))?;
+                        heard.map_err(|error| StreamsError::Thread(format!("signal handler failed: {error}")))?;
                         shared.status.command(command);
                     }
                 }

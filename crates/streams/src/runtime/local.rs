@@ -20,14 +20,14 @@ use crate::topology::{Plan, StoreId};
 
 pub(super) type Stores = BTreeMap<StoreId, SharedStore>;
 
-/// What an instance does with a task.
+/// The role of a task on an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {
-    /// It processes records.
+    /// An active task that is processing records.
     Active,
-    /// It will, when its state is complete.
+    /// An active task that is restoring its state.
     Restoring,
-    /// It keeps a copy of its state.
+    /// A standby task, which maintains a replica of the state.
     Standby,
 }
 
@@ -53,7 +53,7 @@ impl Local {
         let path = config.state_dir.join(&config.application_id);
         let unusable = |error: io::Error| {
             StreamsError::State(format!(
-                "{} cannot be used: {error}; choose another state.dir",
+                "cannot use state directory {}: {error}; choose another state.dir",
                 path.display()
             ))
         };
@@ -175,7 +175,7 @@ impl Local {
         let kept = all.flat_map(|(task, stores)| stores.keys().map(move |store| (task, *store)));
         let kept: BTreeSet<String> = kept.map(|(task, store)| self.name(task, store)).collect();
         for name in self.dir.names().iter().filter(|name| !kept.contains(*name)) {
-            tracing::info!(store = name, "state that is no longer used is removed");
+            tracing::info!(store = name, "deleting obsolete local state");
             self.dir.remove(name)?;
         }
         Ok(())

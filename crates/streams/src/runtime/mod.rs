@@ -42,7 +42,8 @@ use crate::error::{Result, StreamsError};
 use crate::task::TaskId;
 use crate::topology::{Plan, Topology};
 
-/// A running instance of an application. All methods take `&self`, and need no runtime: share it in an `Arc`.
+/// A running instance of an application: Java's `KafkaStreams`. All methods take `&self` and need no async
+/// runtime; share it in an `Arc`.
 ///
 /// ```no_run
 /// # use gracchus_streams::{Streams, StreamsConfig, Topology};
@@ -52,12 +53,12 @@ use crate::topology::{Plan, Topology};
 /// # Ok::<(), gracchus_streams::StreamsError>(())
 /// ```
 ///
-/// Each commit goes to the recorder of the crate `metrics`, by `application` and `thread`, under names that begin with
-/// `gracchus_streams_`: `processed_records_total`, `dropped_records_total`, `commit_seconds`, `running_tasks` and
-/// `lag_records`. Beside them are `rollbacks_total` and `restored_records_total`.
+/// Each commit reports to the recorder of the `metrics` crate, with the labels `application` and `thread` and
+/// the prefix `gracchus_streams_`: `processed_records_total`, `dropped_records_total`, `commit_seconds`,
+/// `running_tasks` and `lag_records`. There are also `rollbacks_total` and `restored_records_total`.
 ///
-/// When it is dropped without [`Streams::close`], it ends as in a crash: nothing more is committed, and the others may
-/// notice only after `session.timeout.ms`.
+/// Dropping it without [`Streams::close`] behaves like a crash: nothing further is committed, and the other
+/// instances may not notice until `session.timeout.ms` expires.
 pub struct Streams {
     shared: Arc<Shared>,
     control: Option<JoinHandle<()>>,
@@ -79,7 +80,7 @@ struct Shared {
 
 impl Shared {
     fn local(&self) -> Result<MappedMutexGuard<'_, Local>> {
-        let ended = |_| StreamsError::Unavailable("the instance has ended".to_owned());
+        let ended = |_| StreamsError::Unavailable("the instance has stopped".to_owned());
         MutexGuard::try_map(self.local.lock(), Option::as_mut).map_err(ended)
     }
 
@@ -98,9 +99,11 @@ fn runs_or_has_ended(state: State) -> bool {
 }
 
 impl Streams {
-    /// Checks the topology and the settings, opens `state.dir`, and starts the threads; does not wait for the cluster.
+    /// Validates the topology and configuration, opens `state.dir` and starts the threads. Does not wait for
+    /// the cluster.
     ///
-    /// Brokers that are away are waited for without end. Any other error, or a panic, in any thread ends the instance.
+    /// Unreachable brokers are retried indefinitely. Any other error or panic in any thread shuts the
+    /// instance down.
     pub fn start(topology: &Topology, config: StreamsConfig) -> Result<Streams> {
         config.check()?;
         let plan = Arc::new(Plan::new(topology, &config.application_id)?);
@@ -120,8 +123,8 @@ impl Streams {
         Ok(Streams { shared, control })
     }
 
-    /// Runs an application until Ctrl-C or SIGTERM, and closes it; or until it fails. Blocks the calling thread.
-    /// A second signal ends it without waiting for the commit.
+    /// Runs an application until Ctrl-C, SIGTERM or a failure, then closes it. Blocks the calling thread. A
+    /// second signal stops it without waiting for the commit.
     pub fn run(topology: &Topology, config: StreamsConfig) -> Result {
         let streams = Streams::start(topology, config)?;
         let listener = control::close_on_signals(&streams.shared)?;
@@ -130,44 +133,45 @@ impl Streams {
         streams.close()
     }
 
-    /// What it is doing.
+    /// Returns the current state.
     pub fn state(&self) -> State {
         self.shared.status.state()
     }
 
-    /// The tasks that it has at present.
+    /// Returns the tasks currently assigned to this instance.
     pub fn tasks(&self) -> Vec<(TaskId, Role)> {
         let of =
             |local: MappedMutexGuard<'_, Local>| local.in_use().map(|(id, role, _)| (id, role)).collect();
         self.shared.local().map(of).unwrap_or_default()
     }
 
-    /// Blocks until it is [`State::Running`]. Fails with what has ended it, or as unavailable when the time is up.
+    /// Blocks until the state is [`State::Running`]. Fails with the error that stopped the instance, or with
+    /// [`StreamsError::Unavailable`] on timeout.
     pub fn wait_until_running(&self, timeout: Duration) -> Result {
         let status = &self.shared.status;
         status.unless_running(status.block(runs_or_has_ended, timeout))
     }
 
-    /// The same as a future, without a limit.
+    /// The async form of [`Streams::wait_until_running`], without a timeout.
     pub async fn running(&self) -> Result {
         let status = &self.shared.status;
         status.unless_running(status.reached(runs_or_has_ended).await)
     }
 
-    /// Ready when it has ended, by a failure or because somebody has closed it.
+    /// Completes when the instance has failed or been closed.
     pub async fn ended(&self) {
         self.shared.status.reached(has_ended).await;
     }
 
-    /// Commits, leaves the group and lets go of `state.dir`. Blocks for that, and gives up on the cluster after
-    /// `default.api.timeout.ms`. The first call yields the error that has ended the instance, if one has.
+    /// Commits, leaves the group and releases `state.dir`. Blocks, waiting at most `default.api.timeout.ms`
+    /// for the cluster. If the instance has failed, the first call returns that error.
     pub fn close(&self) -> Result {
         self.shared.status.command(Command::Close);
         self.shared.status.block(has_ended, Duration::MAX);
         self.shared.status.take_outcome()
     }
 
-    /// The same as a future. When this is dropped, the closing goes on.
+    /// The async form of [`Streams::close`]. Dropping the future does not cancel the shutdown.
     pub async fn close_async(&self) -> Result {
         self.shared.status.command(Command::Close);
         self.ended().await;

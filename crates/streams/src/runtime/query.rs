@@ -17,7 +17,7 @@ use crate::state::{Bounds, Engine, Order, Pages, SharedStore, Stored, Visit, Wri
 use crate::task::TaskId;
 use crate::topology::StoreId;
 
-/// Which local parts of a store a view reads. By default all that are active.
+/// Selects the local partitions of a store that a query reads. Default: all active partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Scope {
     partition: Option<i32>,
@@ -25,7 +25,7 @@ pub struct Scope {
 }
 
 impl Scope {
-    /// One partition; reading fails while this instance does not have it.
+    /// Selects one partition. Reads fail while this instance does not host it.
     pub fn partition(partition: i32) -> Scope {
         Scope {
             partition: Some(partition),
@@ -33,7 +33,7 @@ impl Scope {
         }
     }
 
-    /// Also standbys and what is being restored, which may be behind.
+    /// Includes standby and restoring partitions, which may be stale.
     #[must_use]
     pub fn with_standbys(mut self) -> Scope {
         self.takes_stale = true;
@@ -41,27 +41,30 @@ impl Scope {
     }
 }
 
-/// Where a key of a store is.
+/// The instances that host a key of a store: Java's `KeyQueryMetadata`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeyLocation {
-    /// Its partition.
+    /// The key's partition.
     pub partition: i32,
-    /// The `application.server` of the instance that runs its task; `None` between two, or where that has none.
+    /// The `application.server` of the instance with the active task; `None` while the task migrates, or if
+    /// that instance has not set one.
     pub active: Option<String>,
-    /// Those of the instances that keep a copy.
+    /// The `application.server` of each instance with a standby replica.
     pub standbys: Vec<String>,
 }
 
 impl Streams {
-    /// A view of all that this instance has of a store, such as `streams.store::<KeyValue<String, i64>>("counts")`.
+    /// Returns a read-only view of all local partitions of a store, such as
+    /// `streams.store::<KeyValue<String, i64>>("counts")`.
     ///
-    /// It may be kept and sent to other threads. Writes fail. Reads fail with [`StreamsError::Unavailable`] while a
-    /// part is being restored, and ask each local partition in turn. With exactly once they see only what is committed.
+    /// The view can be kept and sent to other threads. Reads query each local partition in turn, and fail
+    /// with [`StreamsError::Unavailable`] while one is restoring. With exactly-once, they see only committed
+    /// state.
     pub fn store<S: Stored>(&self, name: &str) -> Result<S::Store> {
         self.store_in::<S>(name, Scope::default())
     }
 
-    /// A view of some of it. A global store is always whole.
+    /// Returns a view of the partitions that `scope` selects. A global store is always read in full.
     pub fn store_in<S: Stored>(&self, name: &str, scope: Scope) -> Result<S::Store> {
         let handle = self.shared.plan.store::<S>(name)?;
         let view = View {
@@ -72,7 +75,8 @@ impl Streams {
         Ok(handle.open(read_only(&self.shared, handle.id(), view)))
     }
 
-    /// A view of the partition that has a key. Unlike [`Streams::store`] it fails where another instance has that.
+    /// Returns a view of the partition that holds a key. Unlike [`Streams::store`], it fails if another
+    /// instance hosts that partition.
     pub fn store_of_key<S: Stored>(&self, name: &str, key: &impl Encode) -> Result<S::Store> {
         let id = self.shared.plan.store::<S>(name)?.id();
         match self.shared.plan.stores[id.0].global {
@@ -81,7 +85,8 @@ impl Streams {
         }
     }
 
-    /// Which instances have a key of a store, as of the last rebalance, where keys are partitioned by their bytes.
+    /// Returns the instances that host a key of a store, as of the last rebalance. Assumes default
+    /// partitioning by the serialized key.
     pub fn locate(&self, store: &str, key: &impl Encode) -> Result<KeyLocation> {
         let Shared { plan, config, .. } = &*self.shared;
         let mut parts = plan.subtopologies.iter().enumerate();
@@ -91,7 +96,7 @@ impl Streams {
         let count = partitions::tasks_of(part, &self.shared.counts.lock());
         let Some(topic) = part.sources.keys().next().filter(|_| count > 0) else {
             return Err(StreamsError::Unavailable(
-                "the instance has not seen its topics yet".to_owned(),
+                "topic metadata is not available yet".to_owned(),
             ));
         };
         let (resources, mut bytes) = (&config.resources, Vec::new());
@@ -123,7 +128,7 @@ impl Streams {
         })
     }
 
-    /// The `application.server` of every instance that has one, as of the last rebalance.
+    /// Returns the `application.server` of every instance that has one, as of the last rebalance.
     pub fn servers(&self) -> Vec<String> {
         self.shared
             .hosts
@@ -166,7 +171,7 @@ impl<R: Reader> Engine for ReadOnly<R> {
 
     fn check_writable(&self) -> Result {
         Err(StreamsError::invalid(
-            "a query cannot write to a store; send a record to a topic instead",
+            "stores are read-only in interactive queries; write to a topic instead",
         ))
     }
 
@@ -219,11 +224,11 @@ impl View {
         let unavailable = |why: &str| {
             let name = &shared.plan.stores[store.0].name;
             Err(StreamsError::Unavailable(format!(
-                "store `{name}` cannot be read: {why}"
+                "store `{name}` is unavailable: {why}"
             )))
         };
         if !shared.status.has_begun() {
-            return unavailable("the instance is starting; wait until it runs");
+            return unavailable("the instance is starting; wait until it is running");
         }
         let (local, mut parts) = (shared.local()?, Vec::new());
         if let Some(global) = local.globals.get(store) {
@@ -233,13 +238,13 @@ impl View {
             let is_meant = scope.partition.is_none_or(|it| it == task.partition);
             match stores.get(store).filter(|_| is_meant) {
                 Some(part) if role == Role::Active || scope.takes_stale => parts.push(part.clone()),
-                Some(_) if role == Role::Restoring => return unavailable("it is being restored; try again"),
+                Some(_) if role == Role::Restoring => return unavailable("still restoring; retry later"),
                 _ => {}
             }
         }
         if let Some(partition) = scope.partition.filter(|_| parts.is_empty()) {
             return unavailable(&format!(
-                "partition {partition} is not here; ask the instance that has it"
+                "partition {partition} is not hosted here; query the instance that hosts it"
             ));
         }
         Ok(parts)

@@ -69,7 +69,7 @@ impl Changelog {
             all.any(|(it, extent)| it.partition == *index && (extent.start..=extent.end).contains(offset))
         };
         if checkpoint.topic_id != self.id || !checkpoint.offsets.iter().all(fits) {
-            return Some("the local state does not fit its topic".to_owned());
+            return Some("the local checkpoint does not match the changelog topic".to_owned());
         }
         let (age, retention) = (self.seen_at - checkpoint.current_at?, self.delete_retention_ms?);
         // A tenth is left for catching up.
@@ -132,7 +132,7 @@ impl<O: Copy + PartialEq> Restorer<O> {
             if !checkpoint.offsets.is_empty() {
                 tracing::warn!(
                     topic = &**store.topic(),
-                    "{objection}; restoring it from the beginning"
+                    "{objection}; restoring from the beginning"
                 );
             }
             let mut store = store.write();
@@ -302,7 +302,7 @@ impl<O> Followed<O> {
                     if !reaction.excuses(&cause) {
                         return Err(cause.at(origin));
                     }
-                    tracing::warn!("the record at {origin} is left out: {cause}");
+                    tracing::warn!("skipping the record at {origin}: {cause}");
                 }
                 self.times.newest = self.times.newest.max(record.timestamp);
             }

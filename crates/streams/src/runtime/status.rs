@@ -8,20 +8,20 @@ use tokio::sync::{Notify, watch};
 
 use crate::error::{Result, StreamsError};
 
-/// What an instance is doing.
+/// The lifecycle state of an instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
-    /// It looks at its topics and restores its global stores.
+    /// Checking topics and restoring global stores.
     Starting,
-    /// Tasks are being divided or restored; those that stay go on meanwhile.
+    /// Tasks are being assigned or restored. Tasks that stay on this instance keep processing.
     Rebalancing,
-    /// All its tasks run.
+    /// All assigned tasks are running.
     Running,
-    /// It commits and leaves its group.
+    /// Committing and leaving the group.
     Closing,
-    /// It has ended as it was told.
+    /// Shut down cleanly.
     Closed,
-    /// It has ended with an error, which [`Streams::close`](crate::Streams::close) yields.
+    /// Stopped by an error, which [`Streams::close`](crate::Streams::close) returns.
     Failed,
 }
 
@@ -80,7 +80,7 @@ impl Status {
         let before = facts.state();
         change(&mut facts);
         if facts.state() != before {
-            tracing::info!(state = ?facts.state(), "the instance has another state");
+            tracing::info!(state = ?facts.state(), "state transition");
             self.for_threads.notify_all();
             self.for_futures.notify_waiters();
         }
@@ -108,7 +108,7 @@ impl Status {
 
     /// Ends the instance; the first failure is the one that is told.
     pub(super) fn fail(&self, error: StreamsError) {
-        tracing::error!("the instance ends: {error}");
+        tracing::error!("shutting down after a fatal error: {error}");
         self.change(|facts| {
             (facts.is_closing, facts.has_failed) = (true, true);
             facts.failure.get_or_insert(Arc::new(error));
@@ -154,7 +154,7 @@ impl Status {
             (State::Running, _) => Ok(()),
             (_, Some(failure)) => Err(StreamsError::Ended(failure.clone())),
             _ => Err(StreamsError::Unavailable(format!(
-                "the instance does not run: it is {state:?}"
+                "the instance is not running: state is {state:?}"
             ))),
         }
     }

@@ -46,7 +46,8 @@ impl StreamsGroup {
         };
         if config.standby_replicas > 0 {
             tracing::warn!(
-                "num.standby.replicas has no effect; set streams.num.standby.replicas of the group"
+                "num.standby.replicas has no effect; set the group configuration \
+                 streams.num.standby.replicas"
             );
         }
         StreamsGroup {
@@ -94,15 +95,17 @@ impl StreamsGroup {
     fn note(&mut self, code: StatusCode, words: String) -> Result {
         let remedy = match code {
             StatusCode::IncorrectlyPartitionedTopics => "repartition them, or reset the application",
-            StatusCode::ShutdownApplication => "an instance has asked all to end: see its log",
+            StatusCode::ShutdownApplication => {
+                "another instance requested an application shutdown: see its log"
+            }
             StatusCode::StaleTopology | StatusCode::Other(_) => {
-                tracing::warn!("the group says: {words}");
+                tracing::warn!("streams group status: {words}");
                 return Ok(());
             }
             StatusCode::MissingSourceTopics
             | StatusCode::MissingInternalTopics
             | StatusCode::AssignmentDelayed => {
-                tracing::info!("waiting for the group: {words}");
+                tracing::info!("waiting for an assignment: {words}");
                 self.obstacles
                     .entry(code)
                     .or_insert((String::new(), Instant::now()))
@@ -111,7 +114,7 @@ impl StreamsGroup {
             }
         };
         Err(StreamsError::invalid(format!(
-            "the group cannot go on: {words}; {remedy}"
+            "streams group error: {words}; {remedy}"
         )))
     }
 
@@ -122,7 +125,8 @@ impl StreamsGroup {
                 partition: task.partition,
             }),
             _ => Err(StreamsError::invalid(format!(
-                "the group has a subtopology `{}`, which this topology lacks; choose another application.id",
+                "the group has subtopology `{}`, which is not in this topology; choose another \
+                 application.id",
                 task.subtopology
             ))),
         };
@@ -159,7 +163,8 @@ impl StreamsGroup {
                 && since.elapsed() > self.shared.config.client.default_api_timeout
             {
                 return Err(StreamsError::invalid(format!(
-                    "the group cannot go on: {words}; create them, or give the application the right to"
+                    "streams group error: {words}; create the topics, or grant the application Create on \
+                     them"
                 )));
             }
         }

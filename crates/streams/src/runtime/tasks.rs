@@ -286,7 +286,7 @@ impl Tasks {
         running.topic_ids = read.iter().filter_map(with_id).collect();
         self.running.insert(id, running);
         self.shared.local()?.set_role(id, Some(Role::Active));
-        tracing::info!(task = %id, "the task runs");
+        tracing::info!(task = %id, "task is running");
         Ok(())
     }
 
@@ -361,7 +361,7 @@ async fn ask(
             || !part.sources.keys().any(has)
             || !logged.iter().all(|it| has(&it.topic))
         {
-            let what = format!("finding the topics of task {id}");
+            let what = format!("describing the topics of task {id}");
             return Err(topics::refusal(what, ErrorCode::UnknownTopicOrPartition.into()));
         }
         if *role == Role::Restoring {

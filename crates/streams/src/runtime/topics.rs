@@ -41,7 +41,7 @@ where
     loop {
         match call().await {
             Err(StreamsError::Client(error)) if error.is_retriable() => {
-                tracing::warn!("trying again: {error}")
+                tracing::warn!("request failed, retrying: {error}")
             }
             outcome => return outcome,
         }
@@ -94,7 +94,7 @@ pub(super) async fn require(client: &Client, names: &[Arc<str>]) -> Result<Found
         } else if Instant::now() >= deadline {
             let missing = missing.join(", ");
             return Err(StreamsError::invalid(format!(
-                "the application reads topics that do not exist: {missing}; create them first"
+                "missing source topics: {missing}; create them first"
             )));
         }
         sleep(client.config().retry_backoff).await;
@@ -111,7 +111,7 @@ pub(super) async fn require_written(client: &Client, config: &StreamsConfig, nam
         match require(client, std::slice::from_ref(name)).await {
             Err(StreamsError::Invalid(_)) => {
                 let words =
-                    format!("the application writes to `{name}`, which does not exist; create it first");
+                    format!("sink topic `{name}` does not exist; create it first");
                 return Err(StreamsError::Invalid(words));
             }
             outcome => drop(outcome?),
@@ -155,8 +155,8 @@ pub(super) async fn settle(client: &Client, plan: &Plan, config: &StreamsConfig)
             match (found.counts.get(name), counts.get(name)) {
                 (Some(has), Some(needs)) if has != needs => {
                     return Err(StreamsError::invalid(format!(
-                        "the internal topic `{name}` has {has} partitions and needs {needs}; reset the application, \
-                         or give it another application.id"
+                        "internal topic `{name}` has {has} partitions, expected {needs}; reset the \
+                         application, or choose another application.id"
                     )));
                 }
                 (None, Some(needs)) => missing.push(NewTopic {
@@ -259,7 +259,7 @@ pub(super) async fn offsets(
             .remove(partition)
             .unwrap_or(Err(ErrorCode::OffsetNotAvailable.into()));
         let offset = outcome.and_then(|it| it.offset.ok_or(ErrorCode::OffsetNotAvailable.into()));
-        let offset = offset.map_err(|error| refusal(format!("finding an end of {partition}"), error))?;
+        let offset = offset.map_err(|error| refusal(format!("listing offsets for {partition}"), error))?;
         offsets.insert(partition.clone(), offset);
     }
     Ok(offsets)

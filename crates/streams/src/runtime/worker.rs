@@ -165,7 +165,7 @@ impl Worker {
             }
             Change::Lost => {
                 tracing::warn!(
-                    "the group has gone on without this thread: what it has not committed is dropped"
+                    "tasks lost: this thread was removed from the group; discarding uncommitted state"
                 );
                 self.tasks.assign(Share::default())?;
                 self.begin_anew().await?;
@@ -245,7 +245,7 @@ impl Worker {
         }
         match polled {
             Ok(records) => self.tasks.enqueue(records),
-            Err(error) if error.is_retriable() => tracing::debug!(%error, "polling again"),
+            Err(error) if error.is_retriable() => tracing::debug!(%error, "poll failed, retrying"),
             Err(error) => return Err(error.into()),
         }
         astray.into_iter().try_for_each(|id| self.tasks.begin_again(id))?;
@@ -319,7 +319,7 @@ impl Worker {
         if !may_pass(&error) {
             return Err(error.into());
         }
-        tracing::warn!("the tasks go back to their last commit: {error}");
+        tracing::warn!("rolling tasks back to the last commit: {error}");
         counter!("gracchus_streams_rollbacks_total", &self.labels()).increment(1);
         self.tasks.roll_back()?;
         self.group.doubt();
@@ -346,7 +346,7 @@ impl Worker {
                     Err(error) => Some(error.to_string()),
                 };
                 if let Some(why) = why {
-                    tracing::warn!("processed records of repartition topics were not deleted: {why}");
+                    tracing::warn!("cannot purge processed records from repartition topics: {why}");
                 }
             });
             self.purged = (Instant::now(), Some(deleting));

@@ -56,7 +56,7 @@ impl StateDir {
             .open();
         let database = opened.map_err(|error| match error {
             fjall::Error::Locked => StreamsError::State(format!(
-                "another instance uses {}; give each a state.dir of its own",
+                "state directory {} is locked by another instance; give each instance its own state.dir",
                 path.display()
             )),
             error => failed(path, &error),
@@ -107,7 +107,8 @@ impl StateDir {
 
 fn failed(path: &Path, error: &fjall::Error) -> StreamsError {
     StreamsError::State(format!(
-        "the state in {} cannot be used: {error}; make room there, or remove it to have it restored from the changelogs",
+        "state store error in {}: {error}; free disk space, or delete the directory to restore it from the \
+         changelogs",
         path.display()
     ))
 }
@@ -259,7 +260,7 @@ impl Drop for DiskEngine {
     fn drop(&mut self) {
         if let Err(error) = self.persist() {
             tracing::warn!(
-                "the last commits of `{}` are left to its changelog: {error}",
+                "cannot flush store `{}`; its last commits will be restored from the changelog: {error}",
                 self.name
             );
         }

@@ -5,12 +5,12 @@ use std::ops::{Bound, ControlFlow};
 
 use crate::error::Result;
 
-/// The order in which entries come.
+/// The iteration order of a range query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Order {
-    /// The least key first.
+    /// Smallest key first.
     Ascending,
-    /// The greatest key first.
+    /// Largest key first.
     Descending,
 }
 

@@ -11,12 +11,12 @@ use crate::error::{Result, StreamsError};
 use crate::record::{Stamped, Storable, decode, encode};
 use crate::task::Unsent;
 
-/// The kind of store that has one value for each key.
+/// The store type for one value per key; see [`KeyValueStore`].
 #[derive(Debug)]
 pub struct KeyValue<K, V>(PhantomData<fn() -> (K, V)>);
 
 impl<K, V> KeyValue<K, V> {
-    /// It has no settings.
+    /// Creates the store type, which has no options.
     pub fn new() -> KeyValue<K, V> {
         KeyValue(PhantomData)
     }
@@ -49,7 +49,8 @@ impl<K: Storable, V: Storable> Stored for KeyValue<K, V> {
     }
 }
 
-/// One value for each key, in the order of the keys' bytes. A value whose bytes are null deletes; no key is null.
+/// A key-value store, ordered by serialized key. A value that serializes to null deletes its key. Keys must
+/// not be null.
 pub struct KeyValueStore<K, V> {
     store: SharedStore,
     /// Room for the bytes of the key and the value at hand.
@@ -59,12 +60,12 @@ pub struct KeyValueStore<K, V> {
 }
 
 impl<K: Storable, V: Storable> KeyValueStore<K, V> {
-    /// The value of a key.
+    /// Returns the value of a key.
     pub fn get(&mut self, key: &K) -> Result<Option<V>> {
         Ok(self.get_stamped(key)?.map(|stamped| stamped.value))
     }
 
-    /// The value of a key, and the time of the event that made it.
+    /// Returns the value of a key with its timestamp.
     pub fn get_stamped(&mut self, key: &K) -> Result<Option<Stamped<V>>> {
         if !self.select(key)? {
             return Ok(None);
@@ -72,19 +73,19 @@ impl<K: Storable, V: Storable> KeyValueStore<K, V> {
         self.get_selected()
     }
 
-    /// Gives a key a value, as of the time of an event.
+    /// Sets the value of a key, with the given event time.
     pub fn put(&mut self, key: &K, value: &V, timestamp: i64) -> Result<Touched> {
         self.write(key, Some(value), timestamp)
     }
 
-    /// Takes a key's value away, as of the time of an event.
+    /// Deletes a key, with the given event time.
     pub fn delete(&mut self, key: &K, timestamp: i64) -> Result<Touched> {
         self.write(key, None, timestamp)
     }
 
     fn write(&mut self, key: &K, value: Option<&V>, timestamp: i64) -> Result<Touched> {
         if !self.select(key)? {
-            let words = format!("the store of `{}` takes no null key", self.store.topic());
+            let words = format!("the store for `{}` does not accept null keys", self.store.topic());
             return Err(StreamsError::application(words));
         }
         self.put_selected(value, timestamp)
@@ -161,7 +162,8 @@ impl<K: Storable, V: Storable> KeyValueStore<K, V> {
         }))
     }
 
-    /// The entries whose keys' bytes lie between those of the bounds; `..` is all. The store may be written to meanwhile.
+    /// Iterates over a range of keys, compared in serialized form; `..` selects all. The store can be
+    /// modified during iteration.
     pub fn range(&self, keys: impl RangeBounds<K>, order: Order) -> Result<Entries<K, V>> {
         let bound = |bound: Bound<&K>| -> Result<_> {
             let mut bytes = Vec::new();
@@ -173,7 +175,7 @@ impl<K: Storable, V: Storable> KeyValueStore<K, V> {
         Ok(self.entries(bound(keys.start_bound())?, bound(keys.end_bound())?, order))
     }
 
-    /// The entries whose keys' bytes begin with these, in ascending order.
+    /// Iterates in ascending order over the entries whose serialized key starts with `prefix`.
     pub fn with_prefix(&self, prefix: &[u8]) -> Entries<K, V> {
         let last = match prefix.iter().rposition(|byte| *byte < u8::MAX) {
             Some(place) => Bound::Excluded([&prefix[..place], &[prefix[place] + 1]].concat()),
@@ -194,7 +196,7 @@ fn value_of<V: Storable>(store: &SharedStore, found: Stamped<&[u8]>) -> Result<S
     })
 }
 
-/// Entries of a [`KeyValueStore`], read some at a time.
+/// An iterator over a [`KeyValueStore`], which reads in batches.
 pub struct Entries<K, V>(Pages, PhantomData<fn() -> (K, V)>);
 
 impl<K: Storable, V: Storable> Iterator for Entries<K, V> {

@@ -62,9 +62,9 @@ pub trait Layout: Send + Sync + 'static {
     }
 }
 
-/// A kind of store with its types and its settings, such as [`KeyValue`].
+/// A store type with its key and value types and options, such as [`KeyValue`].
 pub trait Stored: Send + Sync + 'static {
-    /// What a processor, a query or a test reads and writes.
+    /// The interface through which processors, queries and tests access the store.
     type Store;
 
     #[doc(hidden)]
@@ -74,7 +74,7 @@ pub trait Stored: Send + Sync + 'static {
     fn open(&self, store: SharedStore) -> Self::Store;
 }
 
-/// A store of a topology: the way to it for processors, queries and tests. Cheap to clone.
+/// A typed handle to a store of a topology, for processors, queries and tests. Cheap to clone.
 pub struct StoreHandle<S> {
     id: StoreId,
     name: Arc<str>,
@@ -86,12 +86,12 @@ impl<S: Stored> StoreHandle<S> {
         StoreHandle { id, name, kind }
     }
 
-    /// What connects it to a processor.
+    /// Returns the id that connects the store to a processor.
     pub fn id(&self) -> StoreId {
         self.id
     }
 
-    /// Its name.
+    /// Returns the store's name.
     pub fn name(&self) -> &str {
         &self.name
     }

@@ -187,7 +187,8 @@ impl Layout for Segments {
         let suffix_bytes = if self.shape == Shape::Sessions { 16 } else { 12 };
         let Some(key_bytes) = logged.len().checked_sub(suffix_bytes) else {
             return Err(StreamsError::State(format!(
-                "a key of a changelog has {} bytes, and its window alone takes {suffix_bytes}; the topic is another store's",
+                "changelog key of {} bytes is shorter than its {suffix_bytes}-byte window suffix; the topic \
+                 belongs to another store",
                 logged.len()
             )));
         };

@@ -12,13 +12,13 @@ use crate::error::Result;
 use crate::record::Storable;
 use crate::windows::{SessionWindow, Windowed, millis};
 
-/// The kind of store that has values by key and session.
+/// The store type for values by key and session; see [`SessionStore`].
 #[derive(Debug)]
 pub struct BySession<K, V>(Segments, PhantomData<fn() -> (K, V)>);
 
 impl<K, V> BySession<K, V> {
-    /// Each session is kept until one is written that ends `retention` later. A change of the retention has the store
-    /// restored from its changelog.
+    /// Creates the store type. A session expires when a session that ends `retention` later is written.
+    /// Changing the retention restores the store from its changelog.
     pub fn new(retention: Duration) -> BySession<K, V> {
         BySession::of(Segments::new(Shape::Sessions, millis(retention)))
     }
@@ -61,27 +61,27 @@ impl From<Slot> for SessionWindow {
     }
 }
 
-/// Values by key and session; times are milliseconds since 1970. A value whose bytes are null deletes; no key is null.
-/// What has expired is neither written nor shown.
+/// A session store. Times are in milliseconds since the Unix epoch. A value that serializes to null deletes
+/// its entry. Keys must not be null. Expired sessions are neither written nor returned.
 pub struct SessionStore<K, V> {
     pub(crate) timed: Timed,
     types: PhantomData<fn() -> (K, V)>,
 }
 
 impl<K: Storable, V: Storable> SessionStore<K, V> {
-    /// Gives a key a value in a session.
+    /// Sets the value of a key in a session.
     pub fn put(&mut self, key: &K, session: SessionWindow, value: &V) -> Result {
         self.timed.select_or_refuse(key)?;
         self.timed.put(session.into(), Some(value), session.end).map(drop)
     }
 
-    /// Takes a key's session away.
+    /// Deletes a session of a key.
     pub fn delete(&mut self, key: &K, session: SessionWindow) -> Result {
         self.timed.select_or_refuse(key)?;
         self.timed.put::<V>(session.into(), None, session.end).map(drop)
     }
 
-    /// The value of a key in just this session.
+    /// Returns the value of a key in exactly this session.
     pub fn get(&mut self, key: &K, session: SessionWindow) -> Result<Option<V>> {
         match self.timed.select(key)? {
             true => Ok(self.timed.get(session.into())?.map(|stamped| stamped.value)),
@@ -89,14 +89,15 @@ impl<K: Storable, V: Storable> SessionStore<K, V> {
         }
     }
 
-    /// The sessions of a key that end at or after the start of `times` and start at or before its end, in the order of
-    /// their ends; `..` is all. It reads all of the key's that end later.
+    /// Iterates over the sessions of a key that overlap `times`, ordered by end time; `..` selects all. It
+    /// also scans all of the key's sessions that end later.
     pub fn fetch(&self, key: &K, times: impl RangeBounds<i64>, order: Order) -> Result<SessionEntries<K, V>> {
         self.range(RangeInclusive::new(key, key), times, order)
     }
 
-    /// The same of the keys whose bytes lie between those of the bounds. They come in spans of half the retention, but at
-    /// least a minute, and in each by key and then by end. The store may be written to meanwhile.
+    /// Like [`SessionStore::fetch`], for a range of keys, compared in serialized form. Results are ordered by
+    /// segment (half the retention, at least one minute), then by key, then by end time. The store can be
+    /// modified during iteration.
     pub fn range(
         &self,
         keys: impl RangeBounds<K>,
@@ -112,7 +113,7 @@ impl<K: Storable, V: Storable> SessionStore<K, V> {
     }
 }
 
-/// Entries of a [`SessionStore`], read some at a time.
+/// An iterator over a [`SessionStore`], which reads in batches.
 pub struct SessionEntries<K, V> {
     walk: Walk,
     latest_start: i64,

@@ -20,12 +20,12 @@ const TIMESTAMP_BYTES: usize = 8;
 /// How many entries an iterator reads at a time.
 const PAGE: usize = 256;
 
-/// Whether a key was written to before, since the task was last flushed.
+/// Whether a write is the first to its key since the task's last flush.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Touched {
-    /// It was not.
+    /// The first write since the last flush.
     First,
-    /// It was.
+    /// The key was already written since the last flush.
     Again,
 }
 
@@ -180,7 +180,7 @@ impl Store {
         self.engine.check_writable()?;
         if key.len() > KEY_BYTES_MAX {
             let words = format!(
-                "a store takes keys of up to {KEY_BYTES_MAX} bytes, and one has {}",
+                "store key of {} bytes exceeds the limit of {KEY_BYTES_MAX} bytes",
                 key.len()
             );
             return Err(StreamsError::application(words));

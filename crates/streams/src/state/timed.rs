@@ -51,7 +51,7 @@ impl Timed {
         if self.select(key)? {
             return Ok(());
         }
-        let words = format!("the store of `{}` takes no null key", self.store.topic());
+        let words = format!("the store for `{}` does not accept null keys", self.store.topic());
         Err(StreamsError::application(words))
     }
 

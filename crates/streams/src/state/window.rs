@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::record::{Stamped, Storable};
 use crate::windows::{TimeWindow, Windowed, millis};
 
-/// The kind of store that has values by key and by the start of a window.
+/// The store type for values by key and window start time; see [`WindowStore`].
 #[derive(Debug)]
 pub struct ByWindow<K, V> {
     segments: Segments,
@@ -21,8 +21,8 @@ pub struct ByWindow<K, V> {
 }
 
 impl<K, V> ByWindow<K, V> {
-    /// Windows of a size, each kept until one is written that starts `retention` later. A change of the retention has
-    /// the store restored from its changelog.
+    /// Creates the store type for windows of `size`. A window expires when a window that starts `retention`
+    /// later is written. Changing the retention restores the store from its changelog.
     pub fn new(size: Duration, retention: Duration) -> ByWindow<K, V> {
         ByWindow::of(Segments::new(Shape::Windows, millis(retention)), millis(size))
     }
@@ -35,8 +35,8 @@ impl<K, V> ByWindow<K, V> {
         }
     }
 
-    /// Has every value kept beside the others of its key and window, in the order in which they were put. None can be
-    /// deleted then.
+    /// Retains duplicates: all values of a key and window are kept in insertion order, and none can be
+    /// deleted.
     #[must_use]
     pub fn with_duplicates(mut self) -> ByWindow<K, V> {
         self.segments.shape = Shape::Duplicates;
@@ -61,8 +61,8 @@ impl<K: Storable, V: Storable> Stored for ByWindow<K, V> {
     }
 }
 
-/// Values by key and window; times are milliseconds since 1970. A value whose bytes are null deletes; no key is null.
-/// What has expired is neither written nor shown.
+/// A window store. Times are in milliseconds since the Unix epoch. A value that serializes to null deletes
+/// its entry. Keys must not be null. Expired windows are neither written nor returned.
 pub struct WindowStore<K, V> {
     pub(crate) timed: Timed,
     shape: Shape,
@@ -71,24 +71,24 @@ pub struct WindowStore<K, V> {
 }
 
 impl<K: Storable, V: Storable> WindowStore<K, V> {
-    /// Gives a key a value in the window of a start, as of the time of an event.
+    /// Sets the value of a key in the window that starts at `start`, with the given event time.
     pub fn put(&mut self, key: &K, start: i64, value: &V, timestamp: i64) -> Result {
         self.timed.select_or_refuse(key)?;
         self.timed.put(Slot::at(start), Some(value), timestamp).map(drop)
     }
 
-    /// Takes away a key's value in the window of a start, as of the time of an event.
+    /// Deletes the value of a key in the window that starts at `start`, with the given event time.
     pub fn delete(&mut self, key: &K, start: i64, timestamp: i64) -> Result {
         self.timed.select_or_refuse(key)?;
         self.timed.put::<V>(Slot::at(start), None, timestamp).map(drop)
     }
 
-    /// The value of a key in the window of a start; of duplicates the last.
+    /// Returns the value of a key in the window that starts at `start`; with duplicates, the last one.
     pub fn get(&mut self, key: &K, start: i64) -> Result<Option<V>> {
         Ok(self.get_stamped(key, start)?.map(|stamped| stamped.value))
     }
 
-    /// The same, and the time of the event that made it.
+    /// Like [`WindowStore::get`], with the value's timestamp.
     pub fn get_stamped(&mut self, key: &K, start: i64) -> Result<Option<Stamped<V>>> {
         if self.shape == Shape::Duplicates {
             let last = self.fetch(key, start..=start, Order::Descending)?.next();
@@ -100,14 +100,16 @@ impl<K: Storable, V: Storable> WindowStore<K, V> {
         }
     }
 
-    /// The windows of a key that start in a range, in the order of their starts. It reads no other key's.
+    /// Iterates over the windows of a key that start within `starts`, ordered by start time. It scans no
+    /// other keys.
     pub fn fetch(&self, key: &K, starts: impl RangeBounds<i64>, order: Order) -> Result<WindowEntries<K, V>> {
         self.range(RangeInclusive::new(key, key), starts, order)
     }
 
-    /// The windows that start in a range, of the keys whose bytes lie between those of the bounds; `.., ..` is all. They
-    /// come in spans of half the retention, but at least a minute, and in each by key and then by start; it reads all that
-    /// the keys have in these spans. The store may be written to meanwhile.
+    /// Iterates over the windows that start within a time range, for a range of keys, compared in serialized
+    /// form; `.., ..` selects all. Results are ordered by segment (half the retention, at least one minute),
+    /// then by key, then by start time. It scans all entries of these keys in those segments. The store can
+    /// be modified during iteration.
     pub fn range(
         &self,
         keys: impl RangeBounds<K>,
@@ -123,7 +125,7 @@ impl<K: Storable, V: Storable> WindowStore<K, V> {
     }
 }
 
-/// Entries of a [`WindowStore`], read some at a time.
+/// An iterator over a [`WindowStore`], which reads in batches.
 pub struct WindowEntries<K, V> {
     walk: Walk,
     size: i64,

@@ -104,7 +104,7 @@ impl Environment {
     pub(crate) fn drop_record(&mut self, why: &'static str) {
         self.dropped += 1;
         if self.dropped.is_power_of_two() {
-            tracing::warn!(task = %self.id, so_far = self.dropped, "a record is left out: {why}");
+            tracing::warn!(task = %self.id, so_far = self.dropped, "dropped a record: {why}");
         }
     }
 }

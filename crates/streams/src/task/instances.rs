@@ -46,7 +46,7 @@ impl Instance {
 
 fn typed<K: Data, V: Data>(children: &[&dyn Any]) -> Result<Vec<Child<K, V>>> {
     let children = children.iter().map(|child| child.downcast_ref().cloned());
-    let foreign = || StreamsError::invalid("a node of another topology is used in this one");
+    let foreign = || StreamsError::invalid("a node belongs to a different topology");
     children.collect::<Option<_>>().ok_or_else(foreign)
 }
 
@@ -211,7 +211,7 @@ impl<K: Encode, V: Encode> Inlet<K, V> for Writing<K, V> {
         };
         let key = append(&record.key, &context(Part::Key), &mut output.bytes)?;
         if key.is_none() && self.drops_null_keys {
-            environment.drop_record("its key is null");
+            environment.drop_record("null key");
             return Ok(());
         }
         let value = append(&record.value, &context(Part::Value), &mut output.bytes)?;
@@ -219,7 +219,8 @@ impl<K: Encode, V: Encode> Inlet<K, V> for Writing<K, V> {
             Some(choose) => {
                 let unknown = || {
                     StreamsError::invalid(format!(
-                        "`{topic}` is not the one topic of its sink, as a partitioner needs"
+                        "cannot partition a record for `{topic}`: a custom partitioner requires a sink with \
+                         one fixed topic"
                     ))
                 };
                 let partitions = settings.partitions.get(topic).ok_or_else(unknown)?;

@@ -26,12 +26,12 @@ use crate::processor::{Clock, Punctuation, Schedule, Setup};
 use crate::state::SharedStore;
 use crate::topology::{NodeKind, Plan, StoreId};
 
-/// A task: shown as `SUBTOPOLOGY_PARTITION`, as in Java.
+/// The id of a task, displayed as `SUBTOPOLOGY_PARTITION` as in Java.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskId {
-    /// The subtopology, from 0.
+    /// The subtopology's index, from 0.
     pub subtopology: usize,
-    /// The partition of all that it reads, and of its changelogs.
+    /// The partition of the task's input topics and changelogs.
     pub partition: i32,
 }
 
@@ -272,7 +272,7 @@ impl Input {
         {
             match self.head.decode(record, &environment.settings.resources) {
                 Ok(time @ 0..) => return Ok(Some(*self.head_time.insert(time))),
-                Ok(_) => environment.drop_record("its timestamp is negative"),
+                Ok(_) => environment.drop_record("negative timestamp"),
                 Err(cause) => {
                     environment.react(&environment.settings.clone().on_undecodable, record, cause)?
                 }

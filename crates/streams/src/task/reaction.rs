@@ -8,20 +8,21 @@ use super::Environment;
 use crate::error::{Result, StreamsError};
 use crate::record::Origin;
 
-/// What becomes of a record that cannot be decoded, or on which a processor fails. A failing disk, cluster or registry is
-/// never the record's fault, and always ends the application.
+/// How deserialization and processing errors are handled: the counterpart of Java's exception handlers. Disk,
+/// cluster and schema registry failures are not record errors and always stop the application.
 ///
-/// It holds too for a punctuation, and for each result that a cache, a suppression, a window or a join has held back. The
-/// dead letter of such a result has the key and the value that its store had, and names the store's
+/// It also applies to punctuations, and to deferred results from a cache, suppression, window or join. The
+/// dead-letter record of a deferred result has the key and value from its store, and names the store's
 /// changelog as its topic. That of a punctuation has only headers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Reaction {
-    /// The application ends, and meets the record again at its next start.
+    /// Stop the application. The record is processed again after a restart.
     #[default]
     Fail,
-    /// It is logged and left out. What processors did with it before the failure stays.
+    /// Log and skip the record. Its effects before the failure are not rolled back.
     Skip,
-    /// The same, and it goes to this topic as it was, with headers that say why (KIP-1034).
+    /// Skip the record and write it unchanged to this dead-letter topic, with headers that describe the error
+    /// (KIP-1034).
     DeadLetter(String),
 }
 
@@ -63,8 +64,8 @@ impl Environment {
         if !reaction.excuses(&cause) {
             return Err(cause.at(origin));
         }
-        tracing::warn!(task = %self.id, "the record at {origin} is left out: {cause}");
-        self.drop_record("it cannot be processed");
+        tracing::warn!(task = %self.id, "skipping the record at {origin}: {cause}");
+        self.drop_record("processing failed");
         if let Reaction::DeadLetter(topic) = reaction {
             let said = self.said(&cause, Some(&origin.partition.topic), Some(origin.offset));
             let headers = record.headers.iter().chain(said).collect();
@@ -87,8 +88,8 @@ impl Environment {
         if !self.settings.on_failure.excuses(&cause) {
             return Err(cause);
         }
-        tracing::warn!(task = %self.id, topic = unsent.topic.as_deref(), "a result is left out: {cause}");
-        self.drop_record("it cannot be processed");
+        tracing::warn!(task = %self.id, topic = unsent.topic.as_deref(), "skipping a result: {cause}");
+        self.drop_record("processing failed");
         if let Reaction::DeadLetter(topic) = &self.settings.on_failure {
             let headers: RecordHeaders = self
                 .said(&cause, unsent.topic.as_deref(), None)

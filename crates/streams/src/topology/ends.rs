@@ -5,9 +5,9 @@ use std::sync::Arc;
 /// A topic that a source reads or a sink writes.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
-    /// One of this very name, which somebody else makes.
+    /// A user-managed topic with exactly this name.
     Named(String),
-    /// One of the application's own, from [`Topology::add_repartition_topic`](crate::Topology::add_repartition_topic).
+    /// An internal topic, from [`Topology::add_repartition_topic`](crate::Topology::add_repartition_topic).
     Repartition(String),
 }
 
@@ -27,19 +27,19 @@ pub(crate) type Timestamps<K, V> = Arc<dyn Fn(&K, &V, i64) -> i64 + Send + Sync>
 pub(crate) type Partitioner<K, V> = Arc<dyn Fn(&K, &V, Option<&[u8]>, i32) -> Option<i32> + Send + Sync>;
 type Chooser<K, V> = Arc<dyn Fn(&K, &V) -> String + Send + Sync>;
 
-/// What a source reads.
+/// The topics and timestamp extractor of a source node: Java's `Consumed`.
 pub struct Source<K, V> {
     pub(crate) topics: Vec<Topic>,
     pub(crate) timestamps: Option<Timestamps<K, V>>,
 }
 
 impl<K, V> Source<K, V> {
-    /// One topic.
+    /// Reads one topic.
     pub fn topic(topic: impl Into<Topic>) -> Source<K, V> {
         Source::topics([topic])
     }
 
-    /// Several topics, whose records are taken in the order of their timestamps as far as they are there.
+    /// Reads several topics. The available records are processed in timestamp order.
     pub fn topics(topics: impl IntoIterator<Item = impl Into<Topic>>) -> Source<K, V> {
         Source {
             topics: topics.into_iter().map(Into::into).collect(),
@@ -47,8 +47,8 @@ impl<K, V> Source<K, V> {
         }
     }
 
-    /// Takes the time of an event from its key, its value and the record's own timestamp, all in milliseconds since 1970.
-    /// A record whose time is negative is left out.
+    /// Sets the timestamp extractor, which computes the event time from the key, the value and the record
+    /// timestamp, in milliseconds since the Unix epoch. Records with a negative event time are dropped.
     #[must_use]
     pub fn with_timestamps(
         mut self,
@@ -70,7 +70,8 @@ pub(crate) enum Destination<K, V> {
     Chosen(Chooser<K, V>),
 }
 
-/// Where a sink writes. Unless it is told otherwise, the bytes of a key choose the partition, as in Java.
+/// The topic and partitioner of a sink node: Java's `Produced`. By default the serialized key determines the
+/// partition, as in Java.
 pub struct Sink<K, V> {
     pub(crate) destination: Destination<K, V>,
     pub(crate) partitioner: Option<Partitioner<K, V>>,
@@ -79,7 +80,7 @@ pub struct Sink<K, V> {
 }
 
 impl<K, V> Sink<K, V> {
-    /// One topic.
+    /// Writes to one topic.
     pub fn topic(topic: impl Into<Topic>) -> Sink<K, V> {
         Sink {
             destination: Destination::Fixed(topic.into()),
@@ -88,7 +89,7 @@ impl<K, V> Sink<K, V> {
         }
     }
 
-    /// The topic that each record's key and value name.
+    /// Chooses the topic for each record from its key and value.
     pub fn chosen_by(choose: impl Fn(&K, &V) -> String + Send + Sync + 'static) -> Sink<K, V> {
         Sink {
             destination: Destination::Chosen(Arc::new(choose)),
@@ -97,8 +98,8 @@ impl<K, V> Sink<K, V> {
         }
     }
 
-    /// Chooses the partition from the key, the value, the key's bytes and the number of partitions; `None` leaves it
-    /// to the key's bytes. For a sink of one topic.
+    /// Sets a partitioner, which receives the key, the value, the serialized key and the partition count.
+    /// `None` selects default partitioning. Requires a sink with one fixed topic.
     #[must_use]
     pub fn with_partitioner(
         mut self,

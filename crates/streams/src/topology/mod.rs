@@ -25,7 +25,8 @@ use crate::state::{Layout, StoreHandle, Stored};
 use crate::task::{Head, Instance, instances};
 use crate::windows::Closing;
 
-/// A source or a processor that forwards keys `K` and values `V`: what children are added to.
+/// A handle to a source or processor node that forwards keys `K` and values `V`. Use it as the parent of
+/// other nodes.
 pub struct Node<K, V> {
     pub(crate) index: usize,
     types: PhantomData<fn() -> (K, V)>,
@@ -45,7 +46,7 @@ impl<K, V> fmt::Debug for Node<K, V> {
     }
 }
 
-/// A store of a topology, whatever its types.
+/// The untyped id of a store in a topology.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct StoreId(pub(crate) usize);
 
@@ -83,7 +84,8 @@ pub(crate) struct StoreSpec {
     pub(crate) global: Option<Arc<str>>,
 }
 
-/// What an application does with its records. The DSL makes one, and so can anybody, node by node.
+/// A graph of source, processor and sink nodes with their state stores. Build it with the DSL, or node by
+/// node with the Processor API.
 #[derive(Clone, Default)]
 pub struct Topology {
     nodes: Vec<NodeSpec>,
@@ -98,12 +100,12 @@ pub struct Topology {
 }
 
 impl Topology {
-    /// One without nodes.
+    /// Creates an empty topology.
     pub fn new() -> Topology {
         Topology::default()
     }
 
-    /// Adds a node that reads topics.
+    /// Adds a source node, which reads topics.
     pub fn add_source<K: Data + Decode, V: Data + Decode>(
         &mut self,
         name: &str,
@@ -114,7 +116,8 @@ impl Topology {
         self.add(name, Vec::new(), &[], NodeKind::Source(topics, make))
     }
 
-    /// Adds a node that takes the records of `parents`, and may use `stores`. `make` is called once for each task.
+    /// Adds a processor node that receives the records of `parents` and can access `stores`. `make` is called
+    /// once per task.
     pub fn add_processor<K: Data, V: Data, P: Processor<K, V>>(
         &mut self,
         name: &str,
@@ -126,7 +129,7 @@ impl Topology {
         self.add(name, indexes(parents), stores, NodeKind::Processor(make))
     }
 
-    /// Adds a node that writes the records of `parents` to a topic.
+    /// Adds a sink node, which writes the records of `parents` to a topic.
     pub fn add_sink<K: Data + Encode, V: Data + Encode>(
         &mut self,
         name: &str,
@@ -160,7 +163,7 @@ impl Topology {
         }
     }
 
-    /// Adds a store of which each task has its own, on the disk and with the changelog `APPLICATION-NAME-changelog`.
+    /// Adds a persistent store, with one partition per task and the changelog `APPLICATION-NAME-changelog`.
     pub fn add_store<S: Stored>(&mut self, name: &str, kind: S) -> StoreHandle<S> {
         let (name, kind, id) = (Arc::<str>::from(name), Arc::new(kind), StoreId(self.stores.len()));
         let layout = kind.layout();
@@ -175,8 +178,8 @@ impl Topology {
         StoreHandle::new(id, name, kind)
     }
 
-    /// Adds a store in which every instance has all partitions of a topic, record by record as they come. Every
-    /// processor may read it, and none is to write to it.
+    /// Adds a global store, which every instance fills from all partitions of a topic as records arrive.
+    /// Every processor can read it; none may write to it.
     pub fn add_global_store<S: Stored>(&mut self, name: &str, topic: &str, kind: S) -> StoreHandle<S> {
         let handle = self.add_store(name, kind);
         self.change_store(handle.id(), |spec| {
@@ -185,18 +188,18 @@ impl Topology {
         handle
     }
 
-    /// Has a store kept in memory: it is restored whole at every start.
+    /// Makes a store in-memory. It is fully restored on every start.
     pub fn keep_in_memory(&mut self, store: StoreId) {
         self.change_store(store, |spec| spec.is_in_memory = true);
     }
 
-    /// Has a store do without a changelog: what it holds is lost when its task moves, and the last 30 s of it in a
-    /// crash.
+    /// Disables a store's changelog. Its contents are lost when its task migrates, and the last 30 s of
+    /// writes are lost in a crash.
     pub fn keep_without_changelog(&mut self, store: StoreId) {
         self.change_store(store, |spec| spec.changelog = None);
     }
 
-    /// Gives a store's changelog a setting of topics, for when it is made.
+    /// Sets a topic configuration key that applies when the store's changelog is created.
     pub fn configure_changelog(&mut self, store: StoreId, key: &str, value: &str) {
         self.change_store(store, |spec| {
             if let Some(configs) = &mut spec.changelog {
@@ -209,32 +212,33 @@ impl Topology {
     fn change_store(&mut self, store: StoreId, change: impl FnOnce(&mut StoreSpec)) {
         match self.stores.get_mut(store.0) {
             Some(spec) => change(spec),
-            None => self.refuse("a store of another topology is used in this one"),
+            None => self.refuse("a store belongs to a different topology"),
         }
     }
 
-    /// Lets a processor that is added already use a store.
+    /// Connects a store to an existing processor.
     pub fn connect_store<K, V>(&mut self, processor: Node<K, V>, store: StoreId) {
         match self.nodes.get_mut(processor.index) {
             Some(node) if node.stores.contains(&store) => {}
             Some(node) => node.stores.push(store),
-            None => self.refuse("a node of another topology is used in this one"),
+            None => self.refuse("a node belongs to a different topology"),
         }
     }
 
-    /// The store of a name, where it is of the kind and the types asked for.
+    /// Returns the store with this name, if it has the requested store, key and value types.
     pub fn store<S: Stored>(&self, name: &str) -> Option<StoreHandle<S>> {
         find_store(&self.stores, name)
     }
 
-    /// Declares the topic `APPLICATION-NAME-repartition`, for a sink and a source. Without `partitions` it has as many as
-    /// what writes to it has tasks, or as what it is copartitioned with.
+    /// Declares the internal topic `APPLICATION-NAME-repartition`, for use by a sink and a source. By default
+    /// its partition count is the number of upstream tasks, or that of the topics it is co-partitioned with.
     pub fn add_repartition_topic(&mut self, name: &str, partitions: Option<i32>) -> Topic {
         self.repartitions.push((name.to_owned(), partitions));
         Topic::Repartition(name.to_owned())
     }
 
-    /// Demands that equal keys of two nodes meet in one task: all their sources have as many partitions as each other.
+    /// Requires two nodes to be co-partitioned: all their source topics must have the same partition count,
+    /// so that equal keys reach the same task.
     pub fn copartition<K, V, K2, V2>(&mut self, one: Node<K, V>, other: Node<K2, V2>) {
         self.copartitions.push(vec![one.index, other.index]);
     }

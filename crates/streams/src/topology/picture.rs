@@ -6,7 +6,8 @@ use super::{NodeKind, Plan, StoreId, Topic, Topology};
 use crate::error::Result;
 
 impl Topology {
-    /// Its subtopologies, node by node, as Kafka Streams prints them. Fails as running it would.
+    /// Describes the subtopologies and their nodes in the format of Kafka Streams. Fails if the topology is
+    /// invalid.
     pub fn describe(&self) -> Result<String> {
         let plan = Plan::new(self, "application")?;
         let mut lines = vec!["Topologies:".to_owned()];
@@ -24,8 +25,8 @@ impl Topology {
         Ok(lines.join("\n"))
     }
 
-    /// A flowchart of its topics, nodes and stores in Mermaid, which GitHub, GitLab and editors draw. Fails as running
-    /// it would.
+    /// Renders the topics, nodes and stores as a Mermaid flowchart, which GitHub, GitLab and editors can
+    /// display. Fails if the topology is invalid.
     pub fn picture(&self) -> Result<String> {
         let plan = Plan::new(self, "application")?;
         let mut lines = vec!["flowchart TD".to_owned()];

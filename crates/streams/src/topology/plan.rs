@@ -105,7 +105,7 @@ impl Plan {
             let names: Vec<&str> = self.stores.iter().map(|spec| &*spec.name).collect();
             StreamsError::invalid(match names.contains(&name) {
                 true => format!("store `{name}` is not a `{}`", std::any::type_name::<S>()),
-                false => format!("there is no store `{name}`; there are: {}", names.join(", ")),
+                false => format!("store `{name}` does not exist; known stores: {}", names.join(", ")),
             })
         })
     }
@@ -138,7 +138,7 @@ impl Plan {
         }
         let holds_all = |part: &&mut Subtopology| nodes.iter().all(|node| part.nodes.contains(node));
         let part = self.subtopologies.iter_mut().find(holds_all).ok_or_else(|| {
-            StreamsError::invalid("nodes that are copartitioned must have a child or a store in common")
+            StreamsError::invalid("co-partitioned nodes must share a child or a store")
         })?;
         let overlapping = part
             .copartitions
@@ -158,7 +158,8 @@ impl Plan {
         let read: Vec<Arc<str>> = read.map(|topic| self.name_of(topic)).chain(global).collect();
         if let Some(name) = repeated(read.iter().map(|name| &**name)) {
             let words =
-                format!("topic `{name}` is read twice; read it once, and give that node several children");
+                format!("topic `{name}` is registered by more than one source; use one source with several \
+                     children");
             return Err(StreamsError::invalid(words));
         }
         let written = self
@@ -177,7 +178,8 @@ impl Plan {
             .find(|name| !is_legal(name))
         {
             Some(name) => Err(StreamsError::invalid(format!(
-                "`{name}` cannot name a topic: it takes 1 to {NAME_BYTES_MAX} letters, digits, `.`, `_` and `-`"
+                "invalid topic name `{name}`: expected 1 to {NAME_BYTES_MAX} letters, digits, `.`, `_` or \
+                 `-`"
             ))),
             None => Ok(()),
         }
@@ -192,7 +194,7 @@ fn check(topology: &Topology) -> Result {
         return refuse(words.clone());
     }
     if nodes.is_empty() && stores.iter().all(|spec| spec.global.is_none()) {
-        return refuse("the topology reads nothing; give it a source".to_owned());
+        return refuse("the topology has no source; add one".to_owned());
     }
     let twice = [
         ("nodes", repeated(nodes.iter().map(|node| &*node.name))),
@@ -204,7 +206,7 @@ fn check(topology: &Topology) -> Result {
     ];
     if let Some((kind, name)) = twice.into_iter().find_map(|(kind, name)| Some((kind, name?))) {
         return refuse(format!(
-            "two {kind} are named `{name}`; each needs a name of its own"
+            "two {kind} are named `{name}`; names must be unique"
         ));
     }
     if let Some((name, _)) = topology
@@ -220,7 +222,7 @@ fn check(topology: &Topology) -> Result {
         .flatten()
         .any(|index| *index >= nodes.len())
     {
-        return refuse("a node of another topology is used in this one".to_owned());
+        return refuse("a node belongs to a different topology".to_owned());
     }
     for (index, node) in nodes.iter().enumerate() {
         let is_fed = match &node.kind {
@@ -231,13 +233,13 @@ fn check(topology: &Topology) -> Result {
         let name = &node.name;
         if !is_fed {
             return refuse(format!(
-                "node `{name}` gets no records; give it a topic or a parent"
+                "node `{name}` has no input; give it a topic or a parent"
             ));
         } else if node.parents.iter().any(|parent| *parent >= index)
             || node.stores.iter().any(|id| store(id).is_none())
         {
             return refuse(format!(
-                "node `{name}` uses a node or a store of another topology"
+                "node `{name}` uses a node or store from a different topology"
             ));
         } else if node
             .stores
@@ -246,7 +248,7 @@ fn check(topology: &Topology) -> Result {
             .any(|spec| spec.global.is_some())
         {
             return refuse(format!(
-                "node `{name}` is connected to a global store; all may read it without that"
+                "node `{name}` must not be connected to a global store; every processor can already read it"
             ));
         }
     }

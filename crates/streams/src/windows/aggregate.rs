@@ -13,7 +13,7 @@ use crate::processor::Processor;
 use crate::record::{Data, Record, Stamped, Storable};
 use crate::state::{Order, Slot};
 
-const CLOSED: &str = "its window is closed";
+const CLOSED: &str = "window closed";
 
 /// Makes a window's next aggregate of a value and its last.
 pub(super) type Fold<K, V, A> = Arc<dyn Fn(&K, V, Option<A>) -> A + Send + Sync>;

@@ -30,7 +30,8 @@ pub(super) struct Waiting<'a> {
 
 fn foreign() -> StreamsError {
     let words =
-        "the changelog of a suppression was written by something else, such as Java; give it another name";
+        "the suppression changelog has an unknown format, possibly from Kafka Streams for Java; use another \
+         store name";
     StreamsError::State(words.to_owned())
 }
 

@@ -16,20 +16,23 @@ use crate::record::Storable;
 use crate::state::{BySession, ByWindow, Segments, Shape, Timed};
 use crate::topology::{StoreId, Topology};
 
-/// When a windowed aggregation forwards results.
+/// When a windowed aggregation emits results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum EmitStrategy {
-    /// Whenever a window changes; with caching, its last change before each commit.
+    /// On every update; with caching, only a window's last update before each commit.
     #[default]
     OnWindowUpdate,
-    /// Once, when a record's timestamp closes the window. The store keeps an index by time for it, in no changelog.
+    /// Once, when stream time closes the window. The store keeps an extra time index, which is not written to
+    /// the changelog.
     OnWindowClose,
 }
 
-/// A grouped stream in windows, to be aggregated: Java's `TimeWindowedKStream` and `SessionWindowedKStream`.
+/// A grouped, windowed stream, ready for aggregation: Java's `TimeWindowedKStream` and
+/// `SessionWindowedKStream`.
 ///
-/// A record is left out and counted where its key is null, and for each of its windows that is closed. The store is a
-/// [`ByWindow`] or a [`BySession`] of the key and the aggregate. A result has the newest timestamp of all that went into it.
+/// A record is dropped and counted if its key is null, and once for each of its windows that has closed. The
+/// store is a [`ByWindow`] or [`BySession`] of the key and the aggregate. A result has the largest timestamp
+/// of its inputs.
 ///
 /// ```no_run
 /// use std::time::Duration;
@@ -47,7 +50,7 @@ pub enum EmitStrategy {
 ///     .to("click-counts");
 /// ```
 #[derive(Clone)]
-#[must_use = "it is not aggregated"]
+#[must_use = "a windowed stream does nothing until it is aggregated"]
 pub struct WindowedStream<K, V, W = TimeWindow> {
     grouped: GroupedStream<K, V>,
     settings: Settings,
@@ -62,7 +65,7 @@ struct Settings {
 }
 
 impl<K: Storable, V: Storable> GroupedStream<K, V> {
-    /// The same records, to be aggregated by key and window.
+    /// Windows the stream, for aggregation by key and window.
     pub fn windowed_by<W: Windows>(&self, windows: W) -> WindowedStream<K, V, W::Window> {
         let windowing = windows.windowing();
         WindowedStream {
@@ -86,7 +89,7 @@ impl Settings {
             topology.refuse(format!("`{name}`: {words}"));
         } else if self.retention < least {
             topology.refuse(format!(
-                "`{name}` keeps its windows for {} ms, and they need {least}",
+                "the retention of store `{name}` is {} ms, but its windows need at least {least} ms",
                 self.retention
             ));
         }
@@ -121,20 +124,21 @@ impl Settings {
 }
 
 impl<K: Storable, V: Storable, W: Window> WindowedStream<K, V, W> {
-    /// Chooses when results are forwarded.
+    /// Sets when results are emitted.
     pub fn emit(mut self, strategy: EmitStrategy) -> WindowedStream<K, V, W> {
         self.settings.strategy = strategy;
         self
     }
 
-    /// Keeps windows for queries longer than they are open. It counts from the start of a time window and from the end of
-    /// a session; the least, and the default, is the grace plus the size, twice the difference, or the gap.
+    /// Sets the store's retention, to keep closed windows available to queries. It is measured from the start
+    /// of a time window or the end of a session. The minimum and default is the grace period plus the window
+    /// size (time windows), twice the time difference (sliding windows) or the inactivity gap (sessions).
     pub fn with_retention(mut self, retention: Duration) -> WindowedStream<K, V, W> {
         self.settings.retention = millis(retention);
         self
     }
 
-    /// How many records each key has in each window.
+    /// Counts the records per key and window.
     pub fn count(&self, store: impl Into<Materialized>) -> Table<Windowed<K, W>, i64> {
         let fold = Arc::new(|_: &K, _: V, count: Option<i64>| count.unwrap_or(0) + 1);
         self.fold(
@@ -144,7 +148,8 @@ impl<K: Storable, V: Storable, W: Window> WindowedStream<K, V, W> {
         )
     }
 
-    /// Each window's first value, combined with each that follows: `reduce(so_far, value)`. It merges sessions too.
+    /// Combines the values per key and window with `reduce(aggregate, value)`, starting from the first value.
+    /// `reduce` also merges sessions.
     pub fn reduce(
         &self,
         store: impl Into<Materialized>,
@@ -207,7 +212,7 @@ impl<K: Storable, V: Storable, W: Window> WindowedStream<K, V, W> {
 }
 
 impl<K: Storable, V: Storable> WindowedStream<K, V, TimeWindow> {
-    /// For each key and window what `initial` makes, with each value added to it: `add(key, value, so_far)`.
+    /// Aggregates the values per key and window with `add(key, value, aggregate)`, starting from `initial()`.
     pub fn aggregate<A: Storable>(
         &self,
         store: impl Into<Materialized>,
@@ -224,8 +229,9 @@ impl<K: Storable, V: Storable> WindowedStream<K, V, TimeWindow> {
 }
 
 impl<K: Storable, V: Storable> WindowedStream<K, V, SessionWindow> {
-    /// For each record what `initial` makes, with the sessions that it reaches merged into it, the earliest first, as
-    /// `merge(key, so_far, session)`, and then its value added, as `add(key, value, so_far)`. Those sessions get tombstones.
+    /// Aggregates the values per key and session. For each record it starts from `initial()`, merges the
+    /// sessions within the gap, earliest first, with `merge(key, aggregate, session)`, then calls
+    /// `add(key, value, aggregate)`. Tombstones are emitted for the merged sessions.
     pub fn aggregate<A: Storable>(
         &self,
         store: impl Into<Materialized>,

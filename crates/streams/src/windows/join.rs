@@ -15,7 +15,8 @@ use crate::record::{Data, Record, Storable, decode};
 use crate::state::{ByWindow, Segments, Shape};
 use crate::task::Unsent;
 
-/// How near in time two records must be to be joined, in whole milliseconds. Both ends count.
+/// The window of a stream-stream join: the maximum time difference between two records, in whole
+/// milliseconds. Both bounds are inclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct JoinWindows {
@@ -25,7 +26,7 @@ pub struct JoinWindows {
 }
 
 impl JoinWindows {
-    /// The other stream's record is at most so much earlier or later. No grace.
+    /// Joins records that are at most `difference` apart, with no grace period.
     pub fn of(difference: Duration) -> JoinWindows {
         JoinWindows {
             before: millis(difference),
@@ -34,19 +35,20 @@ impl JoinWindows {
         }
     }
 
-    /// The other stream's record is at most so much earlier than this stream's.
+    /// Sets how much earlier the other stream's record may be than this stream's.
     pub fn before(self, before: Duration) -> JoinWindows {
         let before = millis(before);
         JoinWindows { before, ..self }
     }
 
-    /// The other stream's record is at most so much later than this stream's.
+    /// Sets how much later the other stream's record may be than this stream's.
     pub fn after(self, after: Duration) -> JoinWindows {
         let after = millis(after);
         JoinWindows { after, ..self }
     }
 
-    /// A record that is up to so much behind stream time finds all its partners; those without one wait so much longer.
+    /// Sets the grace period. A record up to `grace` behind stream time still finds all its matches; results
+    /// for unmatched records are delayed by the same amount.
     pub fn with_grace(self, grace: Duration) -> JoinWindows {
         let grace = millis(grace);
         JoinWindows { grace, ..self }
@@ -96,14 +98,15 @@ impl Kind {
 type Joiner<L, R, O> = Arc<dyn Fn(Option<&L>, Option<&R>) -> Option<O> + Send + Sync>;
 
 impl<K: Storable, V: Storable> Stream<K, V> {
-    /// A result for each two records of the streams that have equal keys and lie within the windows of each other, with the
-    /// later of their timestamps. Records whose key or value is null are left out and counted; so is one that is too old
-    /// to be kept, though it meets the partners that still are.
+    /// Windowed inner join: emits a result for each pair of records with equal keys within the join window,
+    /// with the later of their timestamps. Records with a null key or value are dropped and counted. So is a
+    /// record that is too old to be stored, although it still joins with the retained records.
     ///
-    /// Both streams must have as many partitions as each other; one whose keys were changed goes through
-    /// `APPLICATION-NAME-left-repartition` or `-right-`. Each is kept for the windows' size plus their grace, in the
-    /// [`ByWindow`] stores `NAME-this-join-store` and `NAME-other-join-store`. Each task also has up to 7 MiB of each
-    /// stream's latest records in memory, up to 131,072 of them; where a window holds more, each record reads the disk.
+    /// The streams must be co-partitioned. A stream whose keys have changed is repartitioned through
+    /// `APPLICATION-NAME-left-repartition` or `-right-`. Records are retained for the window size plus the
+    /// grace period, in the [`ByWindow`] stores `NAME-this-join-store` and `NAME-other-join-store`. Each task
+    /// also caches up to 7 MiB or 131,072 of each stream's latest records; if a window holds more, every
+    /// record causes a disk read.
     ///
     /// ```no_run
     /// use std::time::Duration;
@@ -127,9 +130,10 @@ impl<K: Storable, V: Storable> Stream<K, V> {
         self.join_within(other, &name.into(), windows, Kind::Inner, joiner)
     }
 
-    /// [`Stream::join`], and a result for each record of this stream that has found no partner when stream time passes the
-    /// end of its window plus the grace, with its own timestamp; at once where its key is null. Time moves only with
-    /// records. The stores are `NAME-this-join-store`, `NAME-outer-other-join-store` and `NAME-left-shared-join-store`.
+    /// Windowed left join: like [`Stream::join`], but an unmatched record of this stream also produces a
+    /// result, with its own timestamp. It is emitted when stream time passes the window end plus the grace
+    /// period, or immediately if the key is null. Stream time advances only with records. The stores are
+    /// `NAME-this-join-store`, `NAME-outer-other-join-store` and `NAME-left-shared-join-store`.
     pub fn left_join<V2: Storable, O: Data>(
         &self,
         other: &Stream<K, V2>,
@@ -141,8 +145,8 @@ impl<K: Storable, V: Storable> Stream<K, V> {
         self.join_within(other, &name.into(), windows, Kind::Left, joiner)
     }
 
-    /// [`Stream::left_join`] for the records of both streams. The stores are `NAME-outer-this-join-store`,
-    /// `NAME-outer-other-join-store` and `NAME-outer-shared-join-store`.
+    /// Windowed outer join: like [`Stream::left_join`], for the unmatched records of both streams. The stores
+    /// are `NAME-outer-this-join-store`, `NAME-outer-other-join-store` and `NAME-outer-shared-join-store`.
     pub fn outer_join<V2: Storable, O: Data>(
         &self,
         other: &Stream<K, V2>,
@@ -257,7 +261,7 @@ impl Sides {
     ) -> Result {
         let (own, time) = (&mut self.histories[side as usize], record.timestamp);
         if !own.timed.select_value(&value)? {
-            context.drop_record("its value is null");
+            context.drop_record("null value");
             return Ok(());
         }
         if !own.timed.select(&record.key)? {
@@ -268,7 +272,7 @@ impl Sides {
             return forward(record, join(&value, None), context);
         }
         if !own.keep(time)? {
-            context.drop_record("its window has expired");
+            context.drop_record("window expired");
         }
         let (other, (before, after)) = (
             &mut self.histories[side.other() as usize],

@@ -5,9 +5,10 @@ use std::time::Duration;
 use super::{SessionWindow, TimeWindow, Window, millis};
 use crate::state::Slot;
 
-/// [`TimeWindows`], [`SlidingWindows`] or [`SessionWindows`]. All count in whole milliseconds.
+/// A window specification: [`TimeWindows`], [`SlidingWindows`] or [`SessionWindows`]. All use whole
+/// milliseconds.
 pub trait Windows {
-    /// What the keys of results have.
+    /// The window type in result keys.
     type Window: Window;
 
     #[doc(hidden)]
@@ -95,68 +96,71 @@ impl Windowing {
     pub(super) fn mistake(&self) -> Option<&'static str> {
         match self.kind {
             Kind::Hopping { advance } if !(1..=self.size).contains(&advance) => {
-                Some("time windows have to advance by at least a millisecond and at most their size")
+                Some("the window advance must be between 1 ms and the window size")
             }
             _ => None,
         }
     }
 }
 
-/// Windows of one size that start at multiples of their advance since 1970, and end before start plus size.
+/// Fixed-size windows, aligned to multiples of their advance since the Unix epoch. The start is inclusive and
+/// the end exclusive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct TimeWindows(Windowing);
 
 impl TimeWindows {
-    /// Each starts where the last ends, so a record is in one. No grace.
+    /// Creates tumbling windows, which do not overlap, with no grace period.
     pub fn tumbling(size: Duration) -> TimeWindows {
         TimeWindows::hopping(size, size)
     }
 
-    /// One starts in every `advance`, which is at most the size. A record costs as much as the windows that it is in.
-    /// No grace.
+    /// Creates hopping windows that start every `advance`, which must not exceed `size`, with no grace
+    /// period. A record's cost is proportional to the number of windows that contain it.
     pub fn hopping(size: Duration, advance: Duration) -> TimeWindows {
         let advance = millis(advance);
         TimeWindows(Windowing::new(Kind::Hopping { advance }, size))
     }
 
-    /// Has a window take records until stream time has reached its end plus this.
+    /// Sets the grace period: a window accepts records until stream time reaches its end plus `grace`.
     pub fn with_grace(self, grace: Duration) -> TimeWindows {
         TimeWindows(self.0.with_grace(grace))
     }
 }
 
-/// One window for each set of a key's records that lie within a time of each other (KIP-450): a window ends at each record,
-/// and one starts just behind each if a record is in it. Both ends count. A record costs as much as the windows that it is
-/// in, which are about twice the records of its key within that time.
+/// Sliding windows (KIP-450): one window per distinct set of a key's records within a time difference. A
+/// window ends at each record, and another starts just after it unless it would be empty. Both bounds are
+/// inclusive. A record's cost is proportional to the number of windows that contain it: about twice its key's
+/// records within the time difference.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct SlidingWindows(Windowing);
 
 impl SlidingWindows {
-    /// The greatest difference of two timestamps in one window. No grace.
+    /// Creates sliding windows with this maximum time difference between two records, and no grace period.
     pub fn of(difference: Duration) -> SlidingWindows {
         SlidingWindows(Windowing::new(Kind::Sliding, difference))
     }
 
-    /// Has a window take records until stream time has passed its end plus this.
+    /// Sets the grace period: a window accepts records until stream time passes its end plus `grace`.
     pub fn with_grace(self, grace: Duration) -> SlidingWindows {
         SlidingWindows(self.0.with_grace(grace))
     }
 }
 
-/// A key's records with no more than a gap between one and the next.
+/// Session windows: a key's records, separated by at most an inactivity gap.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[must_use]
 pub struct SessionWindows(Windowing);
 
 impl SessionWindows {
-    /// The greatest gap within a session. No grace.
+    /// Creates session windows with this inactivity gap and no grace period.
     pub fn with_gap(gap: Duration) -> SessionWindows {
         SessionWindows(Windowing::new(Kind::Session, gap))
     }
 
-    /// Has a session take records until stream time has passed its end plus the gap plus this.
+    /// Sets the grace period: a session accepts records until stream time passes its end plus the gap plus
+    /// `grace`.
     pub fn with_grace(self, grace: Duration) -> SessionWindows {
         SessionWindows(self.0.with_grace(grace))
     }

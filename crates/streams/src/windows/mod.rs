@@ -27,7 +27,7 @@ pub use windowed::{SessionWindow, TimeWindow, Window, WindowSize, Windowed};
 use crate::dsl::Materialized;
 use crate::state::{Layout, SharedStore, Stored};
 
-const NULL_KEY: &str = "its key is null";
+const NULL_KEY: &str = "null key";
 
 /// Whole milliseconds, or as many as there can be.
 pub(crate) fn millis(duration: Duration) -> i64 {

@@ -15,7 +15,7 @@ use crate::record::{Record, Stamped, Storable, decode, encode};
 use crate::state::SharedStore;
 use crate::task::Unsent;
 
-/// How long [`Table::suppress`] holds updates back, and how many. Unless it is told, there is no bound.
+/// Configures how long [`Table::suppress`] buffers updates. The buffer is unbounded by default.
 #[derive(Debug)]
 #[must_use]
 pub struct Suppressed<K> {
@@ -40,8 +40,8 @@ const UNBOUNDED: Limits = Limits {
 };
 
 impl<K, W: Window> Suppressed<Windowed<K, W>> {
-    /// Only each window's last value is forwarded, once it cannot change any more; tombstones never are. For a table that
-    /// comes from a windowed aggregation. A full buffer ends the application.
+    /// Emits only the final result of each window, once it closes, and no tombstones. Requires a table from a
+    /// windowed aggregation. A full buffer stops the application.
     pub fn until_window_closes() -> Suppressed<Windowed<K, W>> {
         Suppressed {
             end_of: Some(|key| key.window.end()),
@@ -51,8 +51,8 @@ impl<K, W: Window> Suppressed<Windowed<K, W>> {
 }
 
 impl<K> Suppressed<K> {
-    /// A key's last update is forwarded when stream time is so much later than its first that waits. From a full buffer the
-    /// oldest are forwarded early.
+    /// Emits a key's latest update once stream time is `wait` past its first buffered update. A full buffer
+    /// emits its oldest entries early.
     pub fn until_time_limit(wait: Duration) -> Suppressed<K> {
         Suppressed {
             end_of: None,
@@ -64,19 +64,19 @@ impl<K> Suppressed<K> {
         }
     }
 
-    /// A task's buffer is full when more keys than these wait.
+    /// Limits the number of keys in each task's buffer.
     pub fn with_max_records(mut self, records: usize) -> Suppressed<K> {
         self.limits.records = records;
         self
     }
 
-    /// A task's buffer is full when it has more bytes than these: of keys, old and new values and headers, and 17 for each key.
+    /// Limits the size of each task's buffer: keys, old and new values, headers, and 17 bytes per key.
     pub fn with_max_bytes(mut self, bytes: usize) -> Suppressed<K> {
         self.limits.bytes = bytes;
         self
     }
 
-    /// A full buffer ends the application, so that nothing is ever forwarded early.
+    /// Stops the application when the buffer is full, instead of emitting early.
     pub fn shut_down_when_full(mut self) -> Suppressed<K> {
         self.limits.emits_early = false;
         self
@@ -84,11 +84,13 @@ impl<K> Suppressed<K> {
 }
 
 impl<K: Storable, V: Storable> Table<K, V> {
-    /// The same table with fewer updates: of each key's, only the last is forwarded, when its time has come. That time is the
-    /// newest timestamp of the updates, so it stands still without them. Joins see what was forwarded.
+    /// Suppresses intermediate updates: only the latest update per key is emitted, when `suppressed` allows.
+    /// Time is the largest timestamp among the updates, so it advances only with them. Joins see only emitted
+    /// values.
     ///
-    /// What waits is in the store `NAME-store`, and its keys are in memory too. Unlike every other, this store's changelog
-    /// is not Java's: an application that moves from there gives the suppression a new name.
+    /// Updates are buffered in the store `NAME-store`, whose keys are also held in memory. This is the only
+    /// changelog whose format differs from Java's: when migrating a Java application, give the suppression a
+    /// new name.
     pub fn suppress(&self, name: impl Into<Materialized>, suppressed: Suppressed<K>) -> Table<K, V> {
         let (builder, store, Suppressed { end_of, mut limits }) = (&self.builder, name.into(), suppressed);
         let mut topology = builder.topology();
@@ -96,7 +98,8 @@ impl<K: Storable, V: Storable> Table<K, V> {
         match closing {
             Some(closing) if end_of.is_some() => limits.wait = closing.delay,
             None if end_of.is_some() => topology.refuse(format!(
-                "`{}` waits for windows to close, and follows no windowed aggregation; give it a time limit",
+                "suppression `{}` waits for windows to close but does not follow a windowed aggregation; \
+                 use a time limit",
                 store.name
             )),
             _ => {}
@@ -226,7 +229,8 @@ impl<K: Storable, V: Storable> Processor<K, Change<V>> for Suppressing<K, V> {
                 break;
             } else if earliest > due && !self.limits.emits_early {
                 return Err(StreamsError::State(format!(
-                    "the buffer of `{}` is full, with {records} records of {bytes} bytes; give it more room",
+                    "the suppression buffer for `{}` is full ({records} records, {bytes} bytes); raise its \
+                     limits",
                     self.store.topic()
                 )));
             }

@@ -60,7 +60,8 @@ impl Layout for BySide {
 
 fn foreign() -> StreamsError {
     StreamsError::State(
-        "the changelog of a join's unmatched records has another store's; rename the join".to_owned(),
+        "the changelog of the join's unmatched records holds another store's data; rename the join"
+            .to_owned(),
     )
 }
 

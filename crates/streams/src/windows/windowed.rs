@@ -11,11 +11,11 @@ use crate::dsl::KeyPartitioner;
 use crate::state::number;
 use crate::topology::{Sink, Topic};
 
-/// A span of time, in milliseconds since 1970.
+/// A time interval, in milliseconds since the Unix epoch.
 pub trait Window: Copy + 'static {
-    /// Its first millisecond.
+    /// Returns the start time, inclusive.
     fn start(&self) -> i64;
-    /// Its end, which the kind of window includes or not.
+    /// Returns the end time. Whether it is inclusive depends on the window type.
     fn end(&self) -> i64;
 
     /// How many bytes it has behind a key.
@@ -26,13 +26,13 @@ pub trait Window: Copy + 'static {
     fn between(start: i64, end: i64) -> Self;
 }
 
-/// A window of a fixed size. One of [`TimeWindows`](crate::TimeWindows) ends before `end`; one of
-/// [`SlidingWindows`](crate::SlidingWindows) includes it.
+/// A fixed-size window. `end` is exclusive for [`TimeWindows`](crate::TimeWindows) and inclusive for
+/// [`SlidingWindows`](crate::SlidingWindows).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TimeWindow {
-    /// Milliseconds since 1970.
+    /// The start time, in milliseconds since the Unix epoch.
     pub start: i64,
-    /// The same.
+    /// The end time, in milliseconds since the Unix epoch.
     pub end: i64,
 }
 
@@ -43,12 +43,12 @@ impl TimeWindow {
     }
 }
 
-/// A session: from the time of its first record to that of its last.
+/// A session window, from the timestamp of its first record to that of its last.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SessionWindow {
-    /// Milliseconds since 1970.
+    /// The start time, in milliseconds since the Unix epoch.
     pub start: i64,
-    /// The same.
+    /// The end time, in milliseconds since the Unix epoch.
     pub end: i64,
 }
 
@@ -84,12 +84,12 @@ impl Window for SessionWindow {
     }
 }
 
-/// A key in a window; shown as `[KEY@START/END]`, as in Java.
+/// A windowed key, displayed as `[KEY@START/END]` as in Java.
 ///
-/// Its bytes are the key's, and behind them the start of a [`TimeWindow`], or the end and the start of a
-/// [`SessionWindow`], in 8 bytes each. The end of a time window is so not written: it is read as `i64::MAX` unless the
-/// resources have a [`WindowSize`]. The results of an aggregation, and [`Sink::windowed`], take the partition from the key
-/// alone, so that all windows of a key lie in one.
+/// It is serialized as the key, followed by the start of a [`TimeWindow`], or the end and start of a
+/// [`SessionWindow`], in 8 bytes each. The end of a time window is not serialized: it is read as `i64::MAX`
+/// unless the resources include a [`WindowSize`]. Aggregation results and [`Sink::windowed`] partition by the
+/// inner key, so all windows of a key share a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Windowed<K, W = TimeWindow> {
     /// The key.
@@ -99,7 +99,7 @@ pub struct Windowed<K, W = TimeWindow> {
 }
 
 impl<K, W> Windowed<K, W> {
-    /// A key in a window.
+    /// Creates a windowed key.
     pub fn new(key: K, window: W) -> Windowed<K, W> {
         Windowed { key, window }
     }
@@ -111,7 +111,8 @@ impl<K: fmt::Display, W: Window> fmt::Display for Windowed<K, W> {
     }
 }
 
-/// One of the [`Resources`](crate::Resources): the size of the time windows that are read, Java's `window.size.ms`.
+/// The window size for deserializing time-windowed keys: Java's `window.size.ms`. Add it to the
+/// [`Resources`](crate::Resources).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WindowSize(pub Duration);
 
@@ -131,7 +132,7 @@ impl<K: Decode, W: Window> Decode for Windowed<K, W> {
         let bytes = bytes.ok_or(SerdeError::Null)?;
         let Some(key_bytes) = bytes.len().checked_sub(W::BYTES) else {
             let words = format!(
-                "it has {} bytes, and its window alone takes {}",
+                "windowed key of {} bytes is shorter than its {}-byte window suffix",
                 bytes.len(),
                 W::BYTES
             );
@@ -163,7 +164,7 @@ pub(super) fn partition_without_window(window_bytes: usize, inner: Option<KeyPar
 }
 
 impl<K: 'static, W: Window, V: 'static> Sink<Windowed<K, W>, V> {
-    /// One topic, in which the key without its window chooses the partition.
+    /// Writes to one topic, partitioned by the inner key without its window.
     pub fn windowed(topic: impl Into<Topic>) -> Sink<Windowed<K, W>, V> {
         let choose = partition_without_window(W::BYTES, None);
         Sink::topic(topic).with_partitioner(move |_, _, key, partitions| Some(choose(key?, partitions)))

@@ -95,7 +95,8 @@ fn a_bad_record_ends_the_application_or_becomes_a_dead_letter() {
         .unwrap_err();
     assert_eq!(
         error.to_string(),
-        "the record at offset 0 of in-0 was not processed: a value cannot be read from `in`: it has 4 bytes, and a `i64` has 8"
+        "failed to process the record at offset 0 of in-0: cannot deserialize a value of topic `in`: got 4 \
+         bytes, expected 8 for `i64`"
     );
     let reaction = Reaction::DeadLetter("dead".to_owned());
     let mut driver = TestDriver::with(&topology, Resources::default(), reaction).unwrap();
@@ -148,12 +149,12 @@ fn mistakes_are_told_before_anything_runs() {
         TestDriver::new(&topology).err().unwrap().to_string()
     };
     let twice = refusal(|it| _ = it.add_source::<(), ()>("again", Source::topic("in")));
-    assert!(twice.starts_with("topic `in` is read twice"), "{twice}");
+    assert!(twice.starts_with("topic `in` is registered by more than one source"), "{twice}");
     let named = refusal(|it| _ = it.add_store("sums", KeyValue::<i64, i64>::new()));
     assert!(named.starts_with("two stores are named `sums`"), "{named}");
     let illegal = refusal(|it| _ = it.add_store("a b", KeyValue::<i64, i64>::new()));
     assert!(
-        illegal.starts_with("`test-a b-changelog` cannot name a topic"),
+        illegal.starts_with("invalid topic name `test-a b-changelog`"),
         "{illegal}"
     );
     let unconnected = refusal(|topology| {

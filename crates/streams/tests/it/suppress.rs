@@ -60,7 +60,7 @@ fn a_full_buffer_that_may_not_ends_the_application_though_it_skips_bad_records()
     );
     assert_eq!(after(&mut driver, "A=1@0 B=2@10"), "A=1@0");
     let error = driver.send("in", "C", "3", 11).unwrap_err().to_string();
-    assert!(error.contains("is full, with 2 records"), "{error}");
+    assert!(error.contains("is full (2 records"), "{error}");
 }
 
 #[test]
@@ -91,5 +91,5 @@ fn only_a_windowed_aggregation_can_be_waited_for() {
         .table::<Windowed<String>, String>("in", "table")
         .suppress("final", Suppressed::until_window_closes());
     let error = TestDriver::new(&builder.build()).err().unwrap().to_string();
-    assert!(error.contains("follows no windowed aggregation"), "{error}");
+    assert!(error.contains("does not follow a windowed aggregation"), "{error}");
 }

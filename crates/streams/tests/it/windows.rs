@@ -202,9 +202,9 @@ fn windows_that_cannot_work_are_refused() {
             .count("s");
         TestDriver::new(&builder.build()).err().unwrap().to_string()
     };
-    assert!(refusal(TimeWindows::hopping(ms(5), ms(6)), 9).contains("at most their size"));
-    assert!(refusal(TimeWindows::tumbling(ms(0)), 9).contains("at least a millisecond"));
-    assert!(refusal(TimeWindows::tumbling(ms(5)).with_grace(ms(5)), 9).contains("they need 10"));
+    assert!(refusal(TimeWindows::hopping(ms(5), ms(6)), 9).contains("and the window size"));
+    assert!(refusal(TimeWindows::tumbling(ms(0)), 9).contains("between 1 ms"));
+    assert!(refusal(TimeWindows::tumbling(ms(5)).with_grace(ms(5)), 9).contains("need at least 10"));
 }
 
 #[test]

@@ -166,8 +166,8 @@ impl Logical {
             Logical::Duration => "an object of `months`, `days` and `milliseconds`",
             Logical::Date => "a date such as \"2024-12-31\"",
             Logical::Time(_) => "a time such as \"23:59:59.999\"",
-            Logical::Timestamp(_) => "a time such as \"2024-12-31T23:59:59.999Z\"",
-            Logical::LocalTimestamp(_) => "a time such as \"2024-12-31T23:59:59.999\"",
+            Logical::Timestamp(_) => "a timestamp such as \"2024-12-31T23:59:59.999Z\"",
+            Logical::LocalTimestamp(_) => "a timestamp such as \"2024-12-31T23:59:59.999\"",
         }
         .to_owned()
     }

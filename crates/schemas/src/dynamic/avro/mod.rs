@@ -77,7 +77,7 @@ impl Types {
         }
         match parser.lacking.values().min() {
             Some(name) => Err(format!(
-                "the type `{name}` is neither defined nor among the references"
+                "type `{name}` is not defined in the schema or its references"
             )),
             None => Ok(Types {
                 all: parser.all,
@@ -116,13 +116,13 @@ fn full_name(name: &str, namespace: &str) -> Result<String, String> {
 fn text<'a>(schema: &'a Value, key: &str) -> Result<&'a str, String> {
     schema[key]
         .as_str()
-        .ok_or_else(|| format!("a type or a field lacks its `{key}`"))
+        .ok_or_else(|| format!("a type or field is missing `{key}`"))
 }
 
 fn list<'a>(schema: &'a Value, key: &str) -> Result<&'a Vec<Value>, String> {
     schema[key]
         .as_array()
-        .ok_or_else(|| format!("a type lacks its `{key}`"))
+        .ok_or_else(|| format!("a type is missing `{key}`"))
 }
 
 impl Parser {
@@ -156,7 +156,7 @@ impl Parser {
                 Value::String(kind) => kind,
                 inner => return self.parse(inner, namespace),
             },
-            _ => return Err("a type is a name, a list, or an object with a `type`".to_owned()),
+            _ => return Err("a type must be a name, an array, or an object with a `type`".to_owned()),
         };
         let shape = match (primitive(kind), kind.as_str(), schema.is_object()) {
             (Some(shape), ..) => shape,
@@ -185,7 +185,7 @@ impl Parser {
                 let size = schema["size"]
                     .as_u64()
                     .and_then(|size| usize::try_from(size).ok());
-                Shape::Fixed(size.ok_or("a fixed type lacks its `size`")?)
+                Shape::Fixed(size.ok_or("a fixed type is missing `size`")?)
             }
             "enum" => {
                 let symbols = list(schema, "symbols")?

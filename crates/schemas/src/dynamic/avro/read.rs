@@ -31,7 +31,7 @@ pub(in crate::dynamic) fn decode(types: &Types, input: &[u8], style: Style) -> R
     let value = reader.value(types.root, 0)?;
     match reader.input.len() {
         0 => Ok(value),
-        more => Err(format!("it has {more} bytes more than its schema describes")),
+        more => Err(format!("{more} trailing bytes after the value")),
     }
 }
 
@@ -46,11 +46,11 @@ fn real(number: f64) -> Value {
 
 impl Reader<'_> {
     fn long(&mut self) -> Result<i64, String> {
-        read_long(&mut self.input).map_err(|_| "it ends too early, or has a number without an end".to_owned())
+        read_long(&mut self.input).map_err(|_| "unexpected end of data, or unterminated varint".to_owned())
     }
 
     fn count(&mut self) -> Result<usize, String> {
-        usize::try_from(self.long()?).map_err(|_| "it has a length or an index below 0".to_owned())
+        usize::try_from(self.long()?).map_err(|_| "negative length or index".to_owned())
     }
 
     fn array<const N: usize>(&mut self) -> Result<[u8; N], String> {
@@ -63,7 +63,7 @@ impl Reader<'_> {
         let length = self.count()?;
         let bytes = take(&mut self.input, length)?;
         self.budget.spend(length)?;
-        String::from_utf8(bytes.to_vec()).map_err(|_| "it has a string that is not UTF-8".to_owned())
+        String::from_utf8(bytes.to_vec()).map_err(|_| "a string is not valid UTF-8".to_owned())
     }
 
     fn binary(&mut self, of: &Type, length: usize) -> Result<Value, String> {
@@ -108,12 +108,12 @@ impl Reader<'_> {
             Shape::Null => Value::Null,
             Shape::Boolean => match self.array()? {
                 [byte @ (0 | 1)] => Value::Bool(byte == 1),
-                _ => return Err("it has a boolean that is neither 0 nor 1".to_owned()),
+                _ => return Err("invalid boolean: expected 0 or 1".to_owned()),
             },
             Shape::Int | Shape::Long => {
                 let number = self.long()?;
                 if matches!(of.shape, Shape::Int) && i32::try_from(number).is_err() {
-                    return Err("it has an int of more than 32 bits".to_owned());
+                    return Err("an int exceeds 32 bits".to_owned());
                 }
                 let logical = of.logical.filter(|_| self.style != Style::AvroJson);
                 self.budget.spend(logical.map_or(0, |_| VALUE_BYTES))?;
@@ -129,7 +129,7 @@ impl Reader<'_> {
             Shape::Enum(symbols) => {
                 let symbol = symbols
                     .get(self.count()?)
-                    .ok_or("it has a symbol that its enum lacks")?;
+                    .ok_or("enum index out of range")?;
                 self.budget.spend(symbol.len())?;
                 symbol.as_str().into()
             }
@@ -143,7 +143,7 @@ impl Reader<'_> {
             Shape::Union(branches) => {
                 let branch = *branches
                     .get(self.count()?)
-                    .ok_or("it has a branch that its union lacks")?;
+                    .ok_or("union index out of range")?;
                 let (value, name) = (self.value(branch, depth + 1)?, &self.types.all[branch].name);
                 if self.style != Style::AvroJson || value.is_null() {
                     return Ok(value);

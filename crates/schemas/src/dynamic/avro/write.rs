@@ -74,7 +74,7 @@ pub(in crate::dynamic) fn encode(
     .value(types.root, value, form);
     written.map_err(|Misfit { path, why }| {
         let path: String = path.iter().rev().flat_map(|name| ["/", name]).collect();
-        format!("it breaks its schema at `{path}`: {why}")
+        format!("schema violation at `{path}`: {why}")
     })?;
     if matches!(types.all[types.root].shape, Shape::Bytes) {
         let mut rest = &out[start..];
@@ -145,7 +145,7 @@ fn expected(of: &Type, form: Form) -> Misfit {
         (Shape::Enum(_), _) => format!("a symbol of `{}`", of.name),
         _ => format!("of type `{}`", of.name),
     };
-    format!("it has to be {what}").into()
+    format!("must be {what}").into()
 }
 
 impl Writer<'_> {
@@ -245,7 +245,7 @@ impl Writer<'_> {
                     self.value(field.of, member, form)
                 }
                 (None, Some(default)) if form != Form::Exact => self.value(field.of, default, Form::Default),
-                (None, _) => Err("it is missing, and has no default".to_owned().into()),
+                (None, _) => Err("missing field with no default".to_owned().into()),
             };
             outcome.map_err(|misfit| misfit.within(&field.name))?;
         }
@@ -254,7 +254,7 @@ impl Writer<'_> {
         if used < members.len() && !skips_extra {
             let known: HashSet<&String> = fields.iter().map(|field| &field.name).collect();
             if let Some(other) = members.keys().find(|name| !known.contains(name)) {
-                return Err(Misfit::from("the record has no such field".to_owned()).within(other));
+                return Err(Misfit::from("unknown field".to_owned()).within(other));
             }
         }
         Ok(())
@@ -315,7 +315,7 @@ impl Writer<'_> {
             } else {
                 "of"
             };
-            format!("it has to be {how} one of the types {}", names.join(", ")).into()
+            format!("must be {how} one of the types {}", names.join(", ")).into()
         }))
     }
 }

@@ -75,13 +75,13 @@ impl Retrieve for Imports {
         let bytes = text.len() + 1000;
         let once: usize = self.0.imports.iter().map(|(_, text)| text.len() + 1000).sum();
         if self.1.fetch_add(bytes, Ordering::Relaxed) + bytes > (4 * once).min(2 * TEXT_BYTES_MAX) {
-            return Err("the references of the schema are meant by too many URLs".into());
+            return Err("the schema's references are resolved under too many URLs".into());
         }
         Ok(decode(text.as_bytes())?)
     }
 }
 
-/// About the memory that JSON takes as a tree.
+/// Estimates the memory, in bytes, that parsing this JSON into a tree needs.
 pub fn json_weight(bytes: &[u8]) -> usize {
     let (mut cost, mut is_quoted, mut is_escaped) = (bytes.len(), false, false);
     for byte in bytes {
@@ -101,7 +101,7 @@ pub fn json_weight(bytes: &[u8]) -> usize {
 
 pub(super) fn decode(bytes: &[u8]) -> Result<Value, String> {
     Budget(Budget::MOST).spend(json_weight(bytes))?;
-    serde_json::from_slice(bytes).map_err(|error| format!("it is not JSON: {error}"))
+    serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))
 }
 
 impl Rules {
@@ -135,7 +135,7 @@ impl Rules {
     fn compile(&self) -> Result<Compiled, Box<dyn Error>> {
         let size = self.size();
         if size.bytes > VALIDATOR_BYTES_MAX {
-            return Err("it has too many parts under too long names".into());
+            return Err("too many subschemas, or their paths are too long".into());
         }
         let imports = || Imports(self.resolved.clone(), AtomicUsize::new(0));
         let draft = Draft::Draft7.detect(&self.root);
@@ -159,7 +159,7 @@ impl Rules {
         self.compiled
             .get_or_init(|| self.compile().map_err(|error| error.to_string()))
             .as_ref()
-            .map_err(|error| format!("its schema cannot be used: {error}"))
+            .map_err(|error| format!("unusable schema: {error}"))
     }
 
     pub(super) fn with_defaults(&self, value: &Value) -> Option<Value> {
@@ -170,7 +170,7 @@ impl Rules {
         let compiled = self.compiled()?;
         let copies = compiled
             .foresee(value)
-            .map_err(|error| format!("it cannot be validated: {error}"))?;
+            .map_err(|error| format!("cannot validate the value: {error}"))?;
         serde_json::to_writer(&mut *out, value).map_err(|error| error.to_string())?;
         if compiled.validator.is_valid(value) {
             return Ok(());
@@ -178,11 +178,11 @@ impl Rules {
         Err(
             match (copies < COPIES_MAX).then(|| compiled.validator.validate(value)) {
                 Some(Err(error)) => format!(
-                    "it breaks its schema at `{}`: {}",
+                    "schema violation at `{}`: {}",
                     error.instance_path(),
                     error.masked()
                 ),
-                _ => "it breaks its schema; a smaller value is told where".to_owned(),
+                _ => "schema violation; the value is too large to report the location".to_owned(),
             },
         )
     }
@@ -256,7 +256,8 @@ impl Compiled {
             }
             if steps > STEPS_MAX || depth > RECURSION_MAX || open.len() > 1_000_000 {
                 return Err(
-                    "its schema branches, refers or matches too much for a value of this size".into(),
+                    "the schema has too many branches, references or patterns for a value of this size"
+                        .into(),
                 );
             }
         }

@@ -18,10 +18,11 @@ use crate::protobuf::forget_json_names;
 /// A valid Protobuf file.
 #[derive(Debug)]
 pub struct ProtoFile {
-    /// As it was written. Of a text, the options are uninterpreted, and the entries of `map<..>` come after the other nested
-    /// messages, as Java's serializers count them. An option that is a list has the aggregate value `= [..]`.
+    /// The file as written. When parsed from text, options are uninterpreted, and `map<..>` entry types
+    /// follow the other nested messages, matching the message indexes of Java's serializers. A list option
+    /// has the aggregate value `= [..]`.
     pub written: FileDescriptorProto,
-    /// The same with its types resolved, and with no options but those that change the bytes of a message.
+    /// The file with its types resolved, keeping only the options that affect the wire format.
     pub linked: FileDescriptor,
     /// The descriptor, if it came as one.
     bytes: Option<Vec<u8>>,
@@ -32,12 +33,13 @@ pub struct ProtoFile {
 }
 
 impl ProtoFile {
-    /// Parses a text or a descriptor in base64, and those of the imports that it needs.
+    /// Parses `.proto` text or a base64 descriptor, with the imports that it needs.
     pub fn new(resolved: &Resolved) -> Result<ProtoFile, String> {
         ProtoFile::read(resolved, |_| {})
     }
 
-    /// The same for a file that is registered already: other registries take some that no compiler would.
+    /// Like [`ProtoFile::new`], but lenient, for a file that is already registered: other registries accept
+    /// some files that compilers reject.
     pub fn stored(resolved: &Resolved) -> Result<ProtoFile, String> {
         ProtoFile::read(resolved, excuse)
     }
@@ -92,7 +94,8 @@ impl ProtoFile {
         file
     }
 
-    /// The type of descriptors that knows the options which this file and its imports declare.
+    /// Returns the descriptor message type that includes the custom options declared by this file and its
+    /// imports.
     pub fn descriptor_type(&self) -> MessageDescriptor {
         let file = self
             .linked
@@ -102,7 +105,8 @@ impl ProtoFile {
         own.unwrap_or_else(|| FileDescriptorProto::default().descriptor())
     }
 
-    /// The descriptor that it came as, if so: with its custom options, and without the names for JSON that were derived.
+    /// Returns the original descriptor, if the file was given as one, with custom options and without derived
+    /// JSON names.
     pub fn descriptor(&self) -> Result<Option<DynamicMessage>, String> {
         let Some(bytes) = &self.bytes else {
             return Ok(None);

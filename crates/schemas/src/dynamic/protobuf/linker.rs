@@ -80,7 +80,7 @@ impl<'a> Linker<'a> {
             return copy_file(&mut self.pool, &file).map(|()| BTreeSet::new());
         }
         if depth > CHAIN_MAX {
-            return Err(format!("the imports go deeper than {CHAIN_MAX}"));
+            return Err(format!("import depth exceeds the limit of {CHAIN_MAX}"));
         }
         let built_in = built_in::text(name);
         let Some(text) = self.texts.get(name).copied().or(built_in.as_deref()) else {
@@ -245,7 +245,7 @@ impl<'a> Linker<'a> {
         });
         if message.options.as_ref().is_some_and(MessageOptions::map_entry) && !is_entry(message) {
             return Err(format!(
-                "`{}` is no entry of a map: that has a scalar key 1 and a value 2",
+                "`{}` is not a valid map entry: expected a scalar key (field 1) and a value (field 2)",
                 message.name()
             ));
         }
@@ -294,7 +294,7 @@ impl<'a> Linker<'a> {
         self.define(scope, of.name())?;
         if of.value.is_empty() || of.reserved_range.len() > RANGES_MAX {
             return Err(format!(
-                "the enum `{}` has no value, or more than {RANGES_MAX} ranges",
+                "enum `{}` has no values, or more than {RANGES_MAX} reserved ranges",
                 of.name()
             ));
         }

@@ -46,7 +46,7 @@ pub(super) fn message_at(file: &FileDescriptor, input: &mut &[u8]) -> Result<Mes
         }
         Some(message)
     };
-    find().ok_or_else(|| "it names a message that its schema does not have".to_owned())
+    find().ok_or_else(|| "the message index does not exist in the schema".to_owned())
 }
 
 pub(super) fn decode(file: &FileDescriptor, mut input: &[u8], style: super::Style) -> Result<Value, String> {
@@ -61,7 +61,7 @@ pub(super) fn decode(file: &FileDescriptor, mut input: &[u8], style: super::Styl
     drop(message);
     written
         .and_then(|()| serde_json::from_slice(&json))
-        .map_err(|error| format!("it has no form in JSON: {error}"))
+        .map_err(|error| format!("cannot convert to JSON: {error}"))
 }
 
 /// A message that is known to stay in bounds with all that its `Any`s hold, which are unpacked anew when it is shown.
@@ -82,7 +82,7 @@ fn read(
         let name = any.type_url.rsplit('/').next().unwrap_or_default();
         let packed = of.parent_pool().get_message_by_name(name);
         let packed =
-            packed.ok_or_else(|| format!("it holds a `{name}`, which its schema does not import"))?;
+            packed.ok_or_else(|| format!("an Any field holds `{name}`, which the schema does not import"))?;
         read(packed, &any.value, budget, depth + 1).map(drop)
     })?;
     Ok(message)
@@ -117,7 +117,7 @@ fn message_named(file: &FileDescriptor, name: Option<&str>) -> Result<MessageDes
         return file
             .messages()
             .next()
-            .ok_or_else(|| "its schema has no message".to_owned());
+            .ok_or_else(|| "the schema defines no message".to_owned());
     };
     let own = |name: &str| {
         file.parent_pool()
@@ -125,7 +125,7 @@ fn message_named(file: &FileDescriptor, name: Option<&str>) -> Result<MessageDes
             .filter(|it| it.parent_file() == *file)
     };
     let found = own(name).or_else(|| own(&format!("{}.{name}", file.package_name())));
-    found.ok_or_else(|| format!("its schema has no message `{name}`"))
+    found.ok_or_else(|| format!("the schema has no message `{name}`"))
 }
 
 pub(super) fn encode(
@@ -137,7 +137,7 @@ pub(super) fn encode(
     let of = message_named(file, name)?;
     out.extend(indexes_of(&of));
     let message =
-        DynamicMessage::deserialize(of, value).map_err(|error| format!("it breaks its schema: {error}"))?;
+        DynamicMessage::deserialize(of, value).map_err(|error| format!("schema violation: {error}"))?;
     let mut budget = Budget(Budget::MOST);
     visit(&message, 0, &mut |part, _| {
         let of = part.descriptor();
@@ -147,7 +147,7 @@ pub(super) fn encode(
             .find(|field| field.cardinality() == Cardinality::Required && !part.has_field(field));
         lacking.map_or(Ok(()), |field| {
             Err(format!(
-                "it breaks its schema: `{}` is required",
+                "schema violation: `{}` is required",
                 field.full_name()
             ))
         })

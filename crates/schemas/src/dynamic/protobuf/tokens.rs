@@ -7,7 +7,8 @@ use crate::dynamic::NAME_BYTES_MAX;
 pub(super) const NESTING_MAX: usize = 32;
 const TOKENS_MAX: usize = 200_000;
 
-/// The words, numbers, quoted strings and signs of Protobuf's text, without its comments. A dot is part of a word.
+/// Splits `.proto` text into identifiers, numbers, string literals and punctuation, without comments. Dots
+/// are part of identifiers.
 pub fn proto_tokens(text: &str) -> Result<Vec<&str>, String> {
     let (mut tokens, mut rest) = (Vec::new(), text.trim_start_matches('\u{feff}').trim_start());
     let line_end = if rest.trim_end().contains('\n') {
@@ -19,9 +20,9 @@ pub fn proto_tokens(text: &str) -> Result<Vec<&str>, String> {
         let is_word = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '_' | '.');
         let (length, is_token) = match first {
             _ if first == '#' || rest.starts_with("//") => (rest.find(line_end).unwrap_or(rest.len()), false),
-            _ if rest.starts_with("/*") => (rest[2..].find("*/").ok_or("a comment has no end")? + 4, false),
+            _ if rest.starts_with("/*") => (rest[2..].find("*/").ok_or("unterminated comment")? + 4, false),
             '"' | '\'' => (
-                quoted(rest.as_bytes()).ok_or("a string does not end in its line")?,
+                quoted(rest.as_bytes()).ok_or("unterminated string")?,
                 true,
             ),
             _ if is_word(first) => (rest.find(|letter| !is_word(letter)).unwrap_or(rest.len()), true),
@@ -29,7 +30,7 @@ pub fn proto_tokens(text: &str) -> Result<Vec<&str>, String> {
         };
         tokens.extend(is_token.then_some(&rest[..length]));
         if tokens.len() > TOKENS_MAX {
-            return Err(format!("a file has more than {TOKENS_MAX} words and signs"));
+            return Err(format!("a file exceeds the limit of {TOKENS_MAX} tokens"));
         }
         rest = rest[length..].trim_start();
     }
@@ -131,7 +132,7 @@ pub(super) fn screened(text: &str) -> Result<String, String> {
             return Err(format!("the schema nests deeper than {NESTING_MAX}"));
         }
         if copied > 1 << 20 {
-            return Err("the schema has too many ranges of extensions that share their options".to_owned());
+            return Err("too many extension ranges share their options".to_owned());
         }
     }
     Ok(blanked)

@@ -48,7 +48,7 @@ pub(super) fn weigh(
     if bytes.is_empty() {
         Ok(())
     } else {
-        Err("it ends a group that it did not begin".to_owned())
+        Err("end-group tag without a matching start-group tag".to_owned())
     }
 }
 
@@ -128,7 +128,8 @@ fn weigh_fields(
     Ok(())
 }
 
-/// The fields by their numbers, if the bytes can be a Protobuf message. Text often can: try that first.
+/// Decodes a Protobuf message without a schema, keyed by field number. Text often parses as Protobuf too, so
+/// check for text first.
 pub fn guess_protobuf(bytes: &[u8]) -> Option<Value> {
     let mut budget = Budget::for_input(bytes.len());
     guess(bytes, &mut budget, 0).filter(|_| !budget.is_spent())

@@ -100,7 +100,7 @@ impl Encode for Subscription {
 impl Decode for Subscription {
     fn decode(_: &SerdeContext<'_>, bytes: Option<&[u8]>) -> Result<Subscription, SerdeError> {
         let read = bytes.and_then(Subscription::read);
-        read.ok_or_else(|| SerdeError::invalid("it is not a subscription of a foreign-key join"))
+        read.ok_or_else(|| SerdeError::invalid("invalid foreign-key join subscription"))
     }
 }
 
@@ -118,7 +118,7 @@ impl<T: Encode> Encode for Response<T> {
 
 impl<T: Decode> Decode for Response<T> {
     fn decode(context: &SerdeContext<'_>, bytes: Option<&[u8]>) -> Result<Response<T>, SerdeError> {
-        let wrong = || SerdeError::invalid("it is not a response of a foreign-key join");
+        let wrong = || SerdeError::invalid("invalid foreign-key join response");
         let (&first, rest) = bytes.and_then(<[u8]>::split_first).ok_or_else(wrong)?;
         let (hash, value) = split_hash(first, rest).ok_or_else(wrong)?;
         let is_present = !value.is_empty() || first & !NO_HASH == EMPTY_VALUE;

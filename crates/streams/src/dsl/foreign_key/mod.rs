@@ -25,13 +25,14 @@ use crate::state::{KeyValue, StoreHandle};
 use crate::topology::{Node, Sink, Source, Topic};
 
 impl<K: Storable, V: Data + Encode> Table<K, V> {
-    /// The entries whose foreign key has a value in `other`, joined with it, under this table's keys. `select` gives the
-    /// foreign key, or an `Option` of it. An update of either table is one of the result; the two need not have as many
-    /// partitions as each other.
+    /// Inner foreign-key join with `other`; the result has this table's keys. `select` extracts the foreign
+    /// key, or an `Option` of it. An update to either table updates the result. The tables need not be
+    /// co-partitioned.
     ///
-    /// Beside its store `NAME` it has the store `NAME-subscription-store`, kept alike, and the repartition topics
-    /// `NAME-subscription-registration` and `NAME-subscription-response`. A value of this table is known again by its
-    /// bytes, so it must have the same each time: let it hold a `BTreeMap`, and no `HashMap`.
+    /// Besides the store `NAME`, the join uses the store `NAME-subscription-store`, with the same options,
+    /// and the repartition topics `NAME-subscription-registration` and `NAME-subscription-response`. This
+    /// table's values are compared by their serialized bytes, so serialization must be deterministic: use
+    /// `BTreeMap`, not `HashMap`.
     pub fn foreign_key_join<F: Storable, T: Storable, R: Storable, S: Into<Option<F>>>(
         &self,
         other: &Table<F, T>,
@@ -42,7 +43,8 @@ impl<K: Storable, V: Data + Encode> Table<K, V> {
         self.join_by_foreign_key(other, &store.into(), selector(select), inner(join))
     }
 
-    /// As [`Table::foreign_key_join`], for all entries of this table, those without a foreign key too.
+    /// Left foreign-key join: like [`Table::foreign_key_join`], but every entry of this table has a result,
+    /// even without a foreign key.
     pub fn foreign_key_left_join<F: Storable, T: Storable, R: Storable, S: Into<Option<F>>>(
         &self,
         other: &Table<F, T>,

@@ -121,7 +121,7 @@ fn a_disk_keeps_what_was_committed_with_its_checkpoint_and_nothing_else() {
     store.write().commit(b"600").unwrap();
     store.write().put(b"uncommitted", Some(b"v"), 1).unwrap();
     let refusal = StateDir::open(folder.path(), 1 << 20).err().unwrap().to_string();
-    assert!(refusal.contains("a state.dir of its own"), "{refusal}");
+    assert!(refusal.contains("its own state.dir"), "{refusal}");
     drop(store);
     let store = open();
     assert_eq!(store.read().checkpoint().unwrap(), b"600");

@@ -14,7 +14,7 @@ fn topics_that_are_missing_or_do_not_fit_are_named() {
     topology.add_source::<String, String>("in", Source::topics(["in", "nowhere"]));
     let streams = stage.start("a", &topology, &[]);
     let error = streams.wait_until_running(PATIENCE).unwrap_err().to_string();
-    assert!(error.contains("do not exist: `nowhere`;"), "{error}");
+    assert!(error.contains("missing source topics: `nowhere`;"), "{error}");
     stage.create("app-again-repartition", 3);
     for protocol in [CLASSIC, STREAMS] {
         let error = failure(&stage.start("a", &counting(Way::Repartitioned), &[protocol]));
@@ -76,7 +76,7 @@ fn an_instance_without_brokers_has_its_folder_alone_and_can_be_closed() {
     let runtime = Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
         let streams = start().unwrap();
-        assert!(start().unwrap_err().to_string().contains("another instance uses"));
+        assert!(start().unwrap_err().to_string().contains("locked by another instance"));
         assert_eq!(streams.state(), State::Starting);
         streams.close_async().await.unwrap();
         assert!(streams.running().await.is_err());
@@ -97,7 +97,7 @@ fn a_topic_that_is_written_and_missing_is_named() {
         topology.add_sink("out", &[source], sink);
         let error = failure(&stage.start("a", &topology, &[("max.block.ms", "300")]));
         assert!(
-            error.contains("writes to `nowhere`, which does not exist"),
+            error.contains("sink topic `nowhere` does not exist"),
             "{error}"
         );
     }

@@ -110,7 +110,7 @@ fn a_key_is_found_at_the_instance_that_is_named_for_it() {
             view.put(&found[0], &0, 0)
                 .unwrap_err()
                 .to_string()
-                .contains("cannot write")
+                .contains("read-only")
         );
         both[0].close().unwrap();
         assert!(matches!(view.get(&found[0]), Err(StreamsError::Unavailable(_))));

@@ -179,7 +179,7 @@ fn changes_are_repartitioned_in_the_bytes_of_java() {
             .send("test-letters-repartition", "r", wrong, 5)
             .unwrap_err();
         assert!(
-            error.to_string().ends_with("it is not a change of a table"),
+            error.to_string().ends_with("invalid table change record"),
             "{error}"
         );
         driver.restart().unwrap();

@@ -181,5 +181,5 @@ fn streams_of_two_builders_are_refused() {
     let [one, other] = builders.each_ref().map(|builder| builder.stream::<(), ()>("in"));
     one.merge(&other).to("out");
     let error = TestDriver::new(&builders[0].build()).err().unwrap();
-    assert!(error.to_string().contains("two builders"), "{error}");
+    assert!(error.to_string().contains("different builders"), "{error}");
 }
