@@ -214,19 +214,19 @@ impl<T: AvroType + DeserializeOwned> Decode for Avro<T> {
 }
 
 impl AvroSchema {
-    /// Parses a schema, or says what is wrong with it.
+    /// Parses a schema. Fails if it is invalid.
     pub fn parse(definition: Definition) -> Result<AvroSchema, SerdeError> {
         Whole::parse(definition)
             .map(|whole| AvroSchema(Arc::new(whole)))
             .map_err(SerdeError::Invalid)
     }
 
-    /// Its text and its references.
+    /// Returns the schema text and its references.
     pub fn definition(&self) -> &Definition {
         &self.0.definition
     }
 
-    /// Its structure, in which referenced types are names.
+    /// Returns the root schema, in which referenced types appear by name.
     pub fn root(&self) -> &Schema {
         &self.0.root
     }

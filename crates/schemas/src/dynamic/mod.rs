@@ -132,13 +132,13 @@ impl Codec {
         }
     }
 
-    /// Whether its schema is an Avro union at the top level.
+    /// Whether the schema is a top-level Avro union.
     pub fn is_union(&self) -> bool {
         matches!(&self.0, Language::Avro(types) if types.is_union())
     }
 
-    /// The value with the defaults that a JSON Schema up to draft 7 gives for its absent properties; `None` where there
-    /// are none, or where they would unfold to more than 64 MiB. The result is not validated.
+    /// Fills absent properties with their JSON Schema defaults (up to draft 7). Returns `None` if there are
+    /// none, or if they would expand to more than 64 MiB. The result is not validated.
     pub fn with_defaults(&self, value: &Value) -> Option<Value> {
         match &self.0 {
             Language::Json(rules) if is_within(value, DEPTH_MAX) => rules.with_defaults(value),

@@ -69,14 +69,15 @@ impl ProtoFile {
         })
     }
 
-    /// As it was written, but with the full names of types.
+    /// Returns the file as written, with fully qualified type names.
     pub fn qualified(&self) -> FileDescriptorProto {
         let mut file = self.written.clone();
         names::resolve_file(&mut file, self.linked.file_descriptor_proto());
         file
     }
 
-    /// The same with the imports that a Protobuf runtime needs to load it: none that is missing, and all that are implied.
+    /// Like [`ProtoFile::qualified`], with missing imports removed and implied ones added, so that a Protobuf
+    /// runtime can load it.
     pub fn loadable(&self) -> FileDescriptorProto {
         let mut file = self.qualified();
         let public: HashSet<_> = file.public_dependency.drain(..).collect();
