@@ -37,9 +37,9 @@ fn pages(root: &Path) -> Result<Vec<PathBuf>> {
     for folder in [
         "",
         "docs",
-        "docs/adr",
         "docs/clients",
         "docs/contributing",
+        "docs/design",
         "docs/reference",
         "docs/operations",
     ] {
@@ -84,8 +84,8 @@ mod tests {
     fn a_path_that_leads_nowhere_is_reported() {
         let root = tempfile::tempdir().unwrap();
         fs::create_dir_all(root.path().join("core/model")).unwrap();
-        fs::create_dir_all(root.path().join("docs/adr")).unwrap();
-        let page = "`core/model` and `core/gone.rs`, [one](docs/adr) and [two](docs/none.md#x), \
+        fs::create_dir_all(root.path().join("docs/design")).unwrap();
+        let page = "`core/model` and `core/gone.rs`, [one](docs/design) and [two](docs/none.md#x), \
                     [far](https://example.org/x), `cargo run`, `crates/<name>`\n";
         fs::write(root.path().join("ARCHITECTURE.md"), page).unwrap();
         let words: Vec<_> = check(root.path())
