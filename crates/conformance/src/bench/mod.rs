@@ -81,9 +81,9 @@ pub(crate) struct Options {
     #[arg(long)]
     report: bool,
     /// The page; results and plots are in the folder of its name beside it.
-    #[arg(long, default_value = "docs/performance.md", value_name = "FILE")]
+    #[arg(long, default_value = "target/bench/performance.md", value_name = "FILE")]
     page: PathBuf,
-    /// Write the rows that `--only` names, and their goals, to a page of their own in that folder; also with `--quick`.
+    /// Write the rows that `--only` names, and their goals, to this file; also with `--quick`.
     #[arg(long, value_name = "FILE")]
     excerpt: Option<PathBuf>,
 }

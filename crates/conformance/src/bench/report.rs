@@ -22,11 +22,11 @@ const OPENING: &str = "# Performance
 
 Written by `cargo xtask bench --report` from [the result file](performance/results.json); do not edit.
 
-Every broker took the same rows in one run on one machine, in turns, a different one first in each repetition, each turn on a fresh directory, after a warm-up, and every row on a topic of its own. {repetitions} Client and broker share the machine, so the processor time of the broker says more than megabytes a second: those also measure the client. MB is 10^6 bytes of record values; memory is in units of 2^20 bytes.
+All brokers ran the same rows on one machine, in turns and in rotating order. Each turn used a fresh directory and a warm-up, and each row its own topic. {repetitions} Client and broker share the machine, so throughput also measures the client; broker CPU is the better comparison. MB is 10^6 bytes of record values; memory is in units of 2^20 bytes.
 
-`ceiling` is a broker that does only what none can leave out: it checks the CRC32C, writes, sends and wakes (`bench/ceiling`). `ceiling-durable` syncs before each acknowledgement of acks=all, in groups. They are the limits that our two modes are held to: `gracchus-durable` (the default, `log.durability=fsync`) to the second, `gracchus-pagecache` (`log.durability=pagecache`) to the first. Under acks=1 both durable ones acknowledge before the sync, as acks=1 promises no more. A durable figure of ours beside Apache Kafka's is a sync before each acknowledgement beside none, unless it is beside `kafka-flush`.
+`ceiling` is a minimal broker that only checks the CRC32C, writes and sends (`bench/ceiling`). `ceiling-durable` also syncs, by group commit, before each acks=all acknowledgement. They are the upper bounds for `gracchus-pagecache` (`log.durability=pagecache`) and `gracchus-durable` (the default, `log.durability=fsync`). With acks=1, both durable brokers acknowledge before the sync. `kafka` does not sync before it acknowledges; `kafka-flush` does.
 
-A goal has two bounds: what must be, and what is aimed at. Their numbers are those of the plan; those of three nodes and of large logs have [a page of their own](performance/three-nodes.md). They were set by the figures of another day, so a must may lie beyond what the ceiling itself does here. The wire is what went over the network, compressed or not; \"seed\" is the shape of load the design began with.
+Each goal has a required bound (must) and a target (goal), defined in `crates/conformance/src/bench/goals.rs`. They are the same on every machine, so the ceiling itself may miss one. \"Wire\" bytes are those sent over the network, compressed or not. The \"seed\" rows use one partition, 16 KiB batches and no linger.
 ";
 
 const AGAIN: &str = "## To measure again
@@ -84,7 +84,7 @@ fn markdown(results: &Results, shortfalls: &str) -> String {
     page
 }
 
-/// Some rows with their goals, as a page beside the plots. It is named after its file; `only` is what chose the rows.
+/// Some rows with their goals, as a separate page. It is named after its file; `only` is what chose the rows.
 pub(super) fn excerpt(results: &Results, file: &Path, only: &str) -> String {
     let name = file
         .file_stem()
@@ -93,7 +93,7 @@ pub(super) fn excerpt(results: &Results, file: &Path, only: &str) -> String {
         .replace('-', " ");
     let mut page = format!(
         "# Performance: {name}\n\nWritten by `cargo xtask bench --only '{only}' --excerpt {}`; do not edit.\n\n\
-         The method is that of [the other rows](../performance.md). {} `gracchus-durable` answers when what it wrote is on \
+         The method is described in `bench/README.md`. {} `gracchus-durable` acknowledges a record when it is on \
          stable storage, `kafka` when it is in the page cache; `kafka-flush` syncs each append.\n",
         file.display(),
         repetitions(results)
@@ -388,7 +388,7 @@ mod tests {
     fn an_excerpt_has_the_goals_of_its_rows_and_no_others() {
         let page = excerpt(
             &some_results(),
-            Path::new("docs/performance/small-records.md"),
+            Path::new("target/bench/runs/small-records.md"),
             "200-all",
         );
         assert!(page.starts_with("# Performance: small records\n"), "{page}");
