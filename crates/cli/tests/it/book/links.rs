@@ -1,4 +1,4 @@
-//! Links between the pages lead somewhere, and each page is in a table of contents.
+//! Links between the pages lead somewhere, and each page is in the table of contents.
 
 use super::page::{Page, paths, root};
 
@@ -50,19 +50,12 @@ fn each_link_leads_to_a_file_and_a_heading() {
 
 #[test]
 fn each_page_is_in_a_table_of_contents() {
-    let (book, records) = (targets("docs/README.md"), targets("docs/adr/README.md"));
+    let book = targets("docs/README.md");
     let mut missing = paths();
     missing.retain(|path| match path.strip_prefix("docs/") {
-        // The pages of figures are reached from each other.
-        Some(name) if name == "README.md" || name.starts_with("performance/") => false,
-        Some(name) => {
-            let is_record = records.iter().any(|target| name == format!("adr/{target}"));
-            !is_record && !book.iter().any(|target| target == name)
-        }
+        Some("README.md") => false,
+        Some(name) => !book.iter().any(|target| target == name),
         None => !book.contains(&format!("../{path}")),
     });
-    assert!(
-        missing.is_empty(),
-        "docs/README.md, or docs/adr/README.md, lacks {missing:#?}"
-    );
+    assert!(missing.is_empty(), "docs/README.md lacks {missing:#?}");
 }
