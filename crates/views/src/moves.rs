@@ -193,7 +193,10 @@ pub(crate) async fn seen(
         it.bytes += bytes(log.bytes);
         it.copied += bytes(copy.bytes.min(log.bytes));
         if dir.usable_bytes.is_some_and(|free| free < log.bytes - copy.bytes) {
-            it.obstacle = Some(format!("not enough disk space in {} on broker {broker}", dir.path));
+            it.obstacle = Some(format!(
+                "not enough disk space in {} on broker {broker}",
+                dir.path
+            ));
         }
         let to = dir.path.clone();
         it.dirs.push(DirMove { broker, from, to });
@@ -322,6 +325,7 @@ pub async fn throttles(
         let throttles = set.map(|it| Throttle {
             broker,
             from: it.source.words().to_owned(),
+            source_name: it.source.label().to_owned(),
             name: it.name,
             value: it.value.unwrap_or_default(),
         });
@@ -396,9 +400,15 @@ mod tests {
                 "/d on broker 3 has only 59 B free",
             ),
             (sighted(&[1, 2], &[1, 2], dir(None, 0)), "broker 3 is offline"),
-            (sighted(&[1, 2], &all, dir(None, 0)), "not created the replica yet"),
+            (
+                sighted(&[1, 2], &all, dir(None, 0)),
+                "not created the replica yet",
+            ),
             (sighted(&[], &all, dir(None, 0)), "start one of brokers 2,1"),
-            (sighted(&[1, 3], &all, dir(Some(100), 0)), "the replica on broker 2"),
+            (
+                sighted(&[1, 3], &all, dir(Some(100), 0)),
+                "the replica on broker 2",
+            ),
         ] {
             assert!(found.1.contains(words), "{words}: {found:?}");
         }

@@ -72,6 +72,7 @@ pub fn view(entry: &ConfigEntry, resource: &ConfigResource) -> Setting {
         name: entry.name.clone(),
         value: entry.value.clone(),
         from: entry.source.words().to_owned(),
+        source_name: entry.source.label().to_owned(),
         secret: entry.is_sensitive,
         own: is_own(entry, resource),
         is_default: entry.is_default(),
@@ -99,6 +100,7 @@ pub async fn all(client: &Client, owner: &Owner) -> Result<Vec<Setting>, ClientE
         let key = key(&resource, &entry.name);
         let layers = entry.synonyms.iter().map(|it| Layer {
             from: it.source.words().to_owned(),
+            source_name: it.source.label().to_owned(),
             name: it.name.clone(),
             value: it.value.clone(),
         });

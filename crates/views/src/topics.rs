@@ -211,9 +211,7 @@ pub async fn page(client: &Client, name: &str) -> Result<TopicPage, ClientError>
     );
     let mut left_out = Vec::new();
     let configs = configs.and_then(|all| match all.is_empty() {
-        true => Err(refusal(
-            "not authorized: requires DescribeConfigs on the topic",
-        )),
+        true => Err(refusal("not authorized: requires DescribeConfigs on the topic")),
         false => Ok(all),
     });
     let configs = kept(&mut left_out, "settings", configs).unwrap_or_default();

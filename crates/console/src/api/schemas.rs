@@ -71,7 +71,9 @@ async fn ask(
         (status, answer) if status.is_success() => Ok(answer),
         (status, answer) => Err(Refusal::new(
             status,
-            answer["message"].as_str().unwrap_or("schema registry request failed"),
+            answer["message"]
+                .as_str()
+                .unwrap_or("schema registry request failed"),
         )),
     }
 }

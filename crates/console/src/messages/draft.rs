@@ -102,7 +102,9 @@ impl Encoder {
     /// `was` is that part of the original: as it was written, and as it was shown.
     fn part(&self, name: &str, input: &Input, was: Option<(&Bytes, &Part)>) -> Result<Option<Bytes>, String> {
         if input.encoding == Encoding::Same {
-            self.original.as_ref().ok_or("encoding `same` requires an original record")?;
+            self.original
+                .as_ref()
+                .ok_or("encoding `same` requires an original record")?;
             return Ok(was.map(|(bytes, _)| bytes.clone()));
         }
         match was {
@@ -136,10 +138,7 @@ impl Encoder {
                 .map_err(|_| "invalid base64")?
                 .into(),
             Encoding::Integer => {
-                let number: i64 = text
-                    .trim()
-                    .parse()
-                    .map_err(|_| "invalid 64-bit integer")?;
+                let number: i64 = text.trim().parse().map_err(|_| "invalid 64-bit integer")?;
                 number.to_be_bytes().to_vec().into()
             }
             Encoding::Hex => {

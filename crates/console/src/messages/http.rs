@@ -64,9 +64,8 @@ impl Wanted {
             .await?;
         let log = reader.scan.log();
         let mut spans = match &self.cursor {
-            Some(cursor) => {
-                from_cursor(cursor).ok_or_else(|| Refusal::bad_request("invalid cursor; restart the search"))?
-            }
+            Some(cursor) => from_cursor(cursor)
+                .ok_or_else(|| Refusal::bad_request("invalid cursor; restart the search"))?,
             None => {
                 spans(
                     log.client,
@@ -157,7 +156,11 @@ impl Wanted {
                 (Ok(first), Ok(last)) if first <= last && partitions.len() < NAMED => {
                     partitions.extend((first..=last).take(NAMED));
                 }
-                _ => return Err(Refusal::bad_request("invalid partitions: expected a list like 0,2,5-9")),
+                _ => {
+                    return Err(Refusal::bad_request(
+                        "invalid partitions: expected a list like 0,2,5-9",
+                    ));
+                }
             }
         }
         Ok(partitions)

@@ -186,7 +186,10 @@ fn encode(
         let record = encoder.encode(draft).map_err(named)?;
         bytes += size(&record).max(original);
         if bytes > BYTES {
-            return Err(format!("the records exceed the limit of {} MiB per request", BYTES >> 20));
+            return Err(format!(
+                "the records exceed the limit of {} MiB per request",
+                BYTES >> 20
+            ));
         }
         records.push(record);
     }

@@ -135,7 +135,9 @@ impl Scan {
             self.stalled + began.elapsed()
         };
         if self.stalled > STALL {
-            return Err(Refusal::unavailable("timed out fetching from the partitions; retry"));
+            return Err(Refusal::unavailable(
+                "timed out fetching from the partitions; retry",
+            ));
         }
         Ok(Some(records))
     }

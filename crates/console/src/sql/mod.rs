@@ -1,5 +1,5 @@
 //! SQL over topics. The engine is a program of its own, `gracchus-sql`, which knows no broker: this starts it, and feeds it
-//! records that were read, decoded and masked in the name of who asks (ADR 0065).
+//! records that were read, decoded and masked in the name of who asks (`docs/design/services.md`).
 //!
 //! [`Query`] needs no HTTP.
 

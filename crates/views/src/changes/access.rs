@@ -242,8 +242,7 @@ pub(super) async fn plan_create_acls(client: &Client, acls: &[Acl]) -> Planned {
     }
     if rules.iter().any(|it| it.permission == Permission::Deny) {
         plan.warnings.push(
-            "a deny ACL overrides all allow ACLs, including yours, unless you are a super user"
-                .to_owned(),
+            "a deny ACL overrides all allow ACLs, including yours, unless you are a super user".to_owned(),
         );
     }
     if rules.iter().any(|it| !it.principal.starts_with("User:")) {

@@ -121,7 +121,9 @@ async fn ways(client: &Client, moves: &[Placement]) -> Result<Ways, ClientError>
     }
     ways.retain(|_, (from, to)| from != to);
     match ways.is_empty() {
-        true => Err(refusal("the requested assignment is already in place or in progress")),
+        true => Err(refusal(
+            "the requested assignment is already in place or in progress",
+        )),
         false => Ok(ways),
     }
 }

@@ -15,7 +15,7 @@ use crate::{Applied, Change, Owner, OwnerKind, Plan};
 /// Values by name; `None` unsets.
 pub(super) type Values = BTreeMap<String, Option<String>>;
 
-const SECRET: &str = "(secret)";
+const SECRET: &str = "(sensitive)";
 
 fn changes(values: &Values) -> Vec<(String, ConfigChange)> {
     let changes = values.clone().into_iter();
@@ -50,7 +50,7 @@ fn beneath(entry: &ConfigEntry, resource: &ConfigResource) -> Option<String> {
     } else {
         format!("{}=", next.name)
     };
-    Some(format!("{name}{value} ({})", next.source.words()))
+    Some(format!("{name}{value} ({})", next.source.label()))
 }
 
 pub(super) async fn plan(client: &Client, owner: &Owner, values: &Values) -> Planned {
@@ -66,7 +66,11 @@ pub(super) async fn plan(client: &Client, owner: &Owner, values: &Values) -> Pla
         owner: owner.clone(),
         settings,
     };
-    let mut plan = Plan::new(format!("Update configuration of {resource}"), String::new(), change);
+    let mut plan = Plan::new(
+        format!("Update configuration of {resource}"),
+        String::new(),
+        change,
+    );
     let (mut set, mut unset) = (Line::new("config set"), Line::new("config unset"));
     for (name, value) in values {
         let entry = known.iter().find(|it| it.name == *name);
@@ -76,7 +80,9 @@ pub(super) async fn plan(client: &Client, owner: &Owner, values: &Values) -> Pla
             && !name.starts_with('-')
             && !name.ends_with('-');
         if !is_key || name.is_empty() || (entry.is_none() && owner.kind == OwnerKind::Topic) {
-            return Err(refusal(format!("unknown configuration key `{name}` for {resource}")));
+            return Err(refusal(format!(
+                "unknown configuration key `{name}` for {resource}"
+            )));
         }
         let after = match value {
             None => {
@@ -122,9 +128,7 @@ pub(super) async fn plan(client: &Client, owner: &Owner, values: &Values) -> Pla
 /// Why a value that is taken does nothing.
 fn futility(resource: &ConfigResource, name: &str, entry: Option<&ConfigEntry>) -> Option<String> {
     match key(resource, name) {
-        Some(key) if !key.is_honoured() => {
-            Some(format!("{name} has no effect in this version of Gracchus"))
-        }
+        Some(key) if !key.is_honoured() => Some(format!("{name} has no effect in this version of Gracchus")),
         None if entry.is_none() => Some(format!(
             "{name} is not a known configuration key; it is stored only for plugins"
         )),
@@ -206,12 +210,7 @@ mod tests {
             ("cleanup.policy", "compact,delete", "delete", false),
             ("delete.retention.ms", "5", "0", true),
             ("unclean.leader.election.enable", "false", "TRUE", true),
-            (
-                "unclean.leader.election.enable",
-                "true",
-                "false (default)",
-                false,
-            ),
+            ("unclean.leader.election.enable", "true", "false (default)", false),
             ("segment.ms", "5", "1", false),
         ] {
             assert_eq!(

@@ -66,11 +66,7 @@ pub(super) async fn plan_create(client: &Client, topic: NewTopic) -> Planned {
     };
     let mut plan = Plan::new(format!("Create topic {}", topic.name), line.text(client), change);
     for (what, value) in [("partitions", partitions), ("replication factor", copies)] {
-        plan.step(
-            what.to_owned(),
-            None,
-            value.or(Some("broker default".to_owned())),
-        );
+        plan.step(what.to_owned(), None, value.or(Some("broker default".to_owned())));
     }
     for (key, value) in topic.configs {
         plan.step(key, None, Some(value));

@@ -124,7 +124,8 @@ pub async fn plan(
             Target::Offset(offset) => *offset,
             Target::Shift(by) => {
                 let Some(current) = current else {
-                    plan.notes.push(format!("{partition} has no committed offset to shift"));
+                    plan.notes
+                        .push(format!("{partition} has no committed offset to shift"));
                     continue;
                 };
                 current.saturating_add(*by)

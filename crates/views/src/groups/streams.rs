@@ -128,8 +128,7 @@ pub(super) async fn add_hindrance(
             names(&internal)
         )
     } else {
-        "all topics exist, but their partition counts may not match; check the application's log"
-            .to_owned()
+        "all topics exist, but their partition counts may not match; check the application's log".to_owned()
     };
     group.not_ready = Some(why);
     Ok(())

@@ -179,6 +179,8 @@ pub struct Throttle {
     pub value: String,
     /// Where it is set, in words.
     pub from: String,
+    /// The same in Kafka's terms.
+    pub source_name: String,
 }
 
 /// What only the node that serves the console knows of itself.

@@ -173,6 +173,8 @@ pub struct Setting {
     pub value: Option<String>,
     /// In words, such as `topic` or `built in`.
     pub from: String,
+    /// The same in Kafka's terms, such as `topic` or `default`.
+    pub source_name: String,
     pub secret: bool,
     /// Whether it is set for this very owner, so that it can be unset.
     pub own: bool,
@@ -198,6 +200,7 @@ pub struct Setting {
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub struct Layer {
     pub from: String,
+    pub source_name: String,
     pub name: String,
     pub value: Option<String>,
 }

@@ -236,10 +236,7 @@ impl<'a> Evaluation<'a> {
                         .collect()
                 }
                 other => {
-                    return because(format!(
-                        "expected list or map, got {}",
-                        functions::kind(other)
-                    ));
+                    return because(format!("expected list or map, got {}", functions::kind(other)));
                 }
             },
         };

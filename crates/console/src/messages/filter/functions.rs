@@ -140,8 +140,10 @@ pub(super) fn call(program: &Program, name: &str, values: &[&Value], budget: &mu
         }
         ("string" | "int" | "uint" | "double" | "bool" | "dyn" | "timestamp" | "duration", [value]) => {
             budget.pay(weight(value) * 6)?;
-            convert(name, value)
-                .map_or_else(|| because(format!("cannot convert {} to {name}", kind(value))), Ok)?
+            convert(name, value).map_or_else(
+                || because(format!("cannot convert {} to {name}", kind(value))),
+                Ok,
+            )?
         }
         (_, [Value::String(text), rest @ ..]) => match of_text(name, text, rest, budget)? {
             Some(value) => value,

@@ -71,7 +71,10 @@ fn expressions_mean_what_they_mean_in_cel() {
 fn a_mistake_is_told_with_its_place() {
     for (expression, wanted) in [
         ("offset > > 1", "line 1, column 10: "),
-        ("offset > 1 &&\n  valeu.a", "line 2, column 3: unknown variable `valeu`"),
+        (
+            "offset > 1 &&\n  valeu.a",
+            "line 2, column 3: unknown variable `valeu`",
+        ),
         ("key.shout()", "unknown function `shout`"),
         ("key.matches('(')", "invalid pattern"),
         ("key.matches(key)", "requires a string literal"),

@@ -129,7 +129,13 @@ async fn groups_are_shown_by_their_kind_and_moved_only_without_members() {
             moving["warnings"].to_string().contains("has 1 member"),
             "{moving}"
         );
-        refused(&served, "/api/apply", moving["change"].clone(), "has active members").await;
+        refused(
+            &served,
+            "/api/apply",
+            moving["change"].clone(),
+            "has active members",
+        )
+        .await;
         refused(
             &served,
             "/api/plan",

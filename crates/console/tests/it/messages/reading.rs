@@ -247,7 +247,7 @@ async fn formats_are_recognised_or_forced_and_nothing_loses_a_digit() {
         scene
             .refused("t", json!({}))
             .await
-            .contains("t-1 cannot be read at offset 0")
+            .contains("cannot read t-1 at offset 0")
     );
 }
 
