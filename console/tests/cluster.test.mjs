@@ -41,7 +41,7 @@ drive("a setting says where its value comes from", async (page) => {
   await page.goto("topics/kept?tab=configuration");
   await row(page, /^retention\.ms.*7200000.*all brokers/).waitFor();
   await row(page, /^segment\.ms.*3600000.*topic/i).waitFor();
-  await row(page, /^cleanup\.policy.*built in/).waitFor();
+  await row(page, /^cleanup\.policy.*default/).waitFor();
 });
 
 drive("groups of every kind show members and lag, and a reset is previewed", async (page) => {
