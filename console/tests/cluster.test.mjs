@@ -39,7 +39,7 @@ drive("a setting says where its value comes from", async (page) => {
   await cluster.run("config set --all-brokers log.retention.ms=7200000");
   await cluster.run("topic create kept -c segment.ms=3600000");
   await page.goto("topics/kept?tab=configuration");
-  await row(page, /^retention\.ms.*7200000.*all brokers/).waitFor();
+  await row(page, /^retention\.ms.*7200000.*dynamic cluster default/).waitFor();
   await row(page, /^segment\.ms.*3600000.*topic/i).waitFor();
   await row(page, /^cleanup\.policy.*default/).waitFor();
 });
