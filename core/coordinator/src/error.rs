@@ -7,58 +7,58 @@ pub enum GroupError {
     #[error("group id must have 1 to 1024 bytes")]
     InvalidGroupId,
     /// The session time-out lies outside what the broker allows.
-    #[error("session timeout lies outside group.min.session.timeout.ms and group.max.session.timeout.ms")]
+    #[error("session timeout must be between group.min.session.timeout.ms and group.max.session.timeout.ms")]
     InvalidSessionTimeout,
     /// No protocol that every member supports, or another type of protocol.
-    #[error("the member shares no protocol with the group")]
+    #[error("the member's protocols are incompatible with those of the group")]
     InconsistentProtocol,
     /// The group does not know the member, or the group does not exist.
     #[error("unknown member id")]
     UnknownMember,
     /// The member must come again with the id that the answer carries (KIP-394).
-    #[error("the member must join again with the id it was given")]
+    #[error("the member must rejoin with the assigned member id")]
     MemberIdRequired,
     /// A name that no record can hold.
-    #[error("client id, group.instance.id, protocol type and protocol names have at most 32767 bytes")]
+    #[error("client id, group.instance.id, protocol type and protocol names must not exceed 32767 bytes")]
     NameTooLong,
     /// The group, or what all groups of the node hold, is as large as allowed.
-    #[error("the group is full")]
+    #[error("the group has reached its maximum size")]
     GroupFull,
     /// The offsets of this node take as much as they may.
     #[error(
-        "committed offsets hold all the memory they may, and new ones are refused: delete groups that \
-         are not used, lower offsets.retention.minutes, or add brokers"
+        "new offsets are rejected because committed offsets reached their memory limit; delete unused \
+         groups, lower offsets.retention.minutes, or add brokers"
     )]
     OffsetsFull,
     /// Another member now goes by the same `group.instance.id` (KIP-345).
     #[error("another member joined with the same group.instance.id")]
     FencedInstance,
     /// The request is of another generation than the group.
-    #[error("the group is at another generation")]
+    #[error("the generation is not the group's current one")]
     IllegalGeneration,
     /// The members are joining again.
     #[error("the group is rebalancing")]
     RebalanceInProgress,
     /// Members are in it, or may be.
-    #[error("the group has members: stop them first")]
+    #[error("the group is not empty; stop its members first")]
     NonEmptyGroup,
     /// There is no such group.
-    #[error("no such group")]
+    #[error("group not found")]
     GroupNotFound,
     /// The group of that name is of another kind.
-    #[error("the group is no consumer group")]
+    #[error("the group is not a consumer group")]
     NoConsumerGroup,
     /// The same where a share group is asked for.
-    #[error("the group is no share group")]
+    #[error("the group is not a share group")]
     NoShareGroup,
     /// What was asked of the group before has to end first.
-    #[error("the group is being changed: ask again")]
+    #[error("a concurrent operation is changing the group; retry")]
     Busy,
     /// A classic group cannot become a consumer group while it has members.
-    #[error("the classic group stays one, because {0}")]
+    #[error("cannot upgrade the classic group to a consumer group because {0}")]
     NoUpgrade(#[from] NoUpgrade),
     /// A heartbeat of an epoch that the member is not at.
-    #[error("the member is at another epoch: it must give up its partitions and join again")]
+    #[error("the member epoch is fenced; the member must abandon its partitions and rejoin")]
     FencedMemberEpoch,
     /// The same in a streams group, of an epoch beyond the member's. Apache Kafka's tests know these words.
     #[error(
@@ -67,16 +67,16 @@ pub enum GroupError {
     )]
     EpochAhead(i32, i32),
     /// A commit or a fetch of such an epoch.
-    #[error("the member is at another epoch: its next heartbeat tells which")]
+    #[error("the member epoch is stale; retry after the next heartbeat")]
     StaleMemberEpoch,
     /// A static member whose predecessor has neither left nor expired.
-    #[error("another member has this group.instance.id: stop it, or wait for its session to end")]
+    #[error("another member has this group.instance.id: stop it, or wait for its session to expire")]
     UnreleasedInstance,
     /// A commit in a version that could not be told [`GroupError::StaleMemberEpoch`].
-    #[error("members of the consumer protocol commit with OffsetCommit 9 or later")]
+    #[error("members that use the consumer protocol require OffsetCommit version 9 or later")]
     CommitTooOld,
     /// The group of that name is of another kind.
-    #[error("the group is no streams group")]
+    #[error("the group is not a streams group")]
     NoStreamsGroup,
     /// A member brings another topology than its group has.
     #[error(
@@ -94,7 +94,7 @@ pub enum GroupError {
     #[error("this broker is no longer the coordinator")]
     NotCoordinator,
     /// What the request decided could not be made durable.
-    #[error("the decision was not written: {0}")]
+    #[error("cannot write to __consumer_offsets: {0}")]
     Write(#[from] WriteError),
 }
 
@@ -128,19 +128,19 @@ pub enum WriteError {
     #[error("not the leader of the partition")]
     NotLeader,
     /// Fewer replicas are in sync than `min.insync.replicas` asks for.
-    #[error("not enough replicas in sync")]
+    #[error("not enough in-sync replicas")]
     NotEnoughReplicas,
-    /// The records are written, but were not replicated in time. They may still take effect.
-    #[error("not replicated in time")]
+    /// The records are written, but were timed out waiting for replication. They may still take effect.
+    #[error("timed out waiting for replication")]
     TimedOut,
     /// The records do not fit into one batch.
-    #[error("larger than a batch or a segment of the topic may be")]
+    #[error("the batch exceeds the topic's max.message.bytes or segment.bytes")]
     TooLarge,
     /// The log knows a newer epoch of their producer.
-    #[error("a newer producer has written")]
+    #[error("fenced by a newer producer epoch")]
     ProducerFenced,
     /// The log has a marker of a newer coordinator of their transaction.
-    #[error("a newer transaction coordinator has written")]
+    #[error("fenced by a newer transaction coordinator")]
     CoordinatorFenced,
     /// The log directory failed.
     #[error("the log directory failed")]

@@ -148,7 +148,7 @@ pub enum DecodeRecordError {
 pub type RecordBytes = (Bytes, Option<Bytes>);
 
 impl Record {
-    /// Whether its group applied it when it was decided, and not only once it is committed (ADR 0043).
+    /// Whether its group applied it when it was decided, and not only once it is committed (`docs/design/coordinators.md`).
     pub(crate) fn is_decided_ahead(&self) -> bool {
         matches!(
             self,

@@ -254,7 +254,7 @@ pub struct FetchOffsets {
 
 /// An open transaction may replace this offset (rule 140).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a transaction holds an offset of this partition")]
+#[error("an open transaction has a pending offset commit for this partition")]
 pub struct UnstableOffset;
 
 /// A committed offset as given to a client.

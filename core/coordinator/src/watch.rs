@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::config::GroupConfig;
+use crate::shard::Cause;
 use crate::time::Now;
 
 /// All members are looked at in a tick: those whose time ends within this go together.
@@ -66,14 +67,18 @@ impl Watch {
     }
 
     /// Those whose time is up, as many as one batch can tell of. Sets when to look again: at once where more are due.
-    pub(crate) fn expire(&mut self, now: Now) -> Vec<Arc<str>> {
+    pub(crate) fn expire(&mut self, now: Now) -> Vec<(Arc<str>, Cause)> {
         let first = |it: &Deadlines| it.duty.map_or(it.session, |duty| duty.min(it.session));
         let is_due = |_: &Arc<str>, it: &mut Deadlines| first(it) <= now.steady_ms;
         let (mut expired, mut bytes) = (Vec::new(), 0);
-        for (id, _) in self.members.extract_if(.., is_due) {
+        for (id, deadlines) in self.members.extract_if(.., is_due) {
             // Three tombstones, each with the ids of group and member.
             bytes += 3 * (GroupConfig::MAX_GROUP_ID_BYTES + id.len());
-            expired.push(id);
+            let cause = match deadlines.session <= now.steady_ms {
+                true => Cause::SessionTimeout,
+                false => Cause::RebalanceTimeout,
+            };
+            expired.push((id, cause));
             if bytes >= PORTION_BYTES {
                 break;
             }

@@ -15,7 +15,7 @@ use crate::error::{GroupError, NoUpgrade};
 use crate::group::{CONSUMER, Group};
 use crate::record::{GroupMember, GroupMetadata};
 use crate::recorded::{Holding, MemberState};
-use crate::shard::Context;
+use crate::shard::{Cause, Context};
 
 /// The partitions in what a leader handed out.
 fn assigned(catalog: &dyn Catalog, assignment: &Bytes) -> Result<Partitions, NoUpgrade> {
@@ -114,7 +114,7 @@ impl ConsumerGroup {
         };
         let mut group = Group::restore(self.id.clone(), &metadata, context.now);
         if !self.is_stable() {
-            group.prepare_rebalance(context);
+            group.prepare_rebalance(context, Cause::Downgraded);
             // A record cannot say that a rebalance is due, and a coordinator that took over now would leave partitions unread
             // for good. So it has a member that is gone, as after any leave: when its session ends, the others rebalance.
             metadata.members.push(GroupMember {

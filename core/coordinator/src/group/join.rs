@@ -8,7 +8,7 @@ use super::{Group, Phase};
 use crate::error::GroupError;
 use crate::record::subscribed_topics;
 use crate::request::{JoinGroup, JoinRefused, Joined, Newcomers, Rejoins};
-use crate::shard::{Completion, Context, Happening};
+use crate::shard::{Cause, Completion, Context, Happening};
 use crate::time::Now;
 
 /// A static member that came back under a new id while the group was stable: known once it is in the log.
@@ -195,16 +195,21 @@ impl<T> Group<T> {
         self.roster.insert(Arc::clone(&id), member);
         self.roster.park_join(&id, token);
         self.wake_by(deadline);
-        self.leader.get_or_insert(id);
-        self.rebalance_or_complete(context);
+        self.leader.get_or_insert_with(|| Arc::clone(&id));
+        let cause = Cause::Joined {
+            member: id,
+            client_id: request.client_id,
+            client_host: request.client_host,
+        };
+        self.rebalance_or_complete(context, cause);
     }
 
     /// A member joins again, with what it has to say now.
-    fn rejoin(&mut self, context: &mut Context<'_, T>, id: &str, offer: Offer, token: T) {
+    fn rejoin(&mut self, context: &mut Context<'_, T>, id: &Arc<str>, offer: Offer, token: T) {
         self.roster.renew(id, offer);
         let superseded = self.roster.park_join(id, token);
         context.refuse_join(superseded, GroupError::RebalanceInProgress, id);
-        self.rebalance_or_complete(context);
+        self.rebalance_or_complete(context, Cause::Rejoined(Arc::clone(id)));
     }
 
     /// A static member came back without its id: it takes the place, and the assignment, of its former self, whose
@@ -236,7 +241,9 @@ impl<T> Group<T> {
                 context.write(&self.id, vec![record], Completion::Replaced(Box::new(replaced)));
             }
             // The leader may be assigning to the old id at this moment: everybody joins again.
-            Phase::CompletingRebalance(_) | Phase::Stable(_) => self.prepare_rebalance(context),
+            Phase::CompletingRebalance(_) | Phase::Stable(_) => {
+                self.prepare_rebalance(context, Cause::Restarted(new))
+            }
             Phase::PreparingRebalance(_) | Phase::Empty => self.complete_join_if_all_joined(context),
         }
     }

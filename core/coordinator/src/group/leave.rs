@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Group, Phase};
 use crate::error::GroupError;
 use crate::request::{Answer, JoinRefused, LeavingMember, LeftMember};
-use crate::shard::Context;
+use crate::shard::{Cause, Context};
 
 impl<T> Group<T> {
     /// Members leave, or are removed by an administrator; the others rebalance once for all of them.
@@ -14,11 +14,16 @@ impl<T> Group<T> {
         context: &mut Context<'_, T>,
         members: Vec<LeavingMember>,
     ) -> Vec<LeftMember> {
-        let members_before = self.roster.len();
+        let mut first_removed = None;
         let left = members
             .into_iter()
             .map(|leaving| {
-                let result = self.leave_one(context, &leaving);
+                let members_before = self.roster.len();
+                let result = self.leave_one(context, &leaving).map(|member| {
+                    if self.roster.len() < members_before {
+                        first_removed.get_or_insert(member);
+                    }
+                });
                 LeftMember {
                     member: leaving.member,
                     instance: leaving.instance,
@@ -26,16 +31,20 @@ impl<T> Group<T> {
                 }
             })
             .collect();
-        match self.phase {
-            Phase::CompletingRebalance(_) | Phase::Stable(_) if self.roster.len() < members_before => {
-                self.prepare_rebalance(context);
+        match (&self.phase, first_removed) {
+            (Phase::CompletingRebalance(_) | Phase::Stable(_), Some(member)) => {
+                self.prepare_rebalance(context, Cause::Left(member));
             }
             _ => self.complete_join_if_all_joined(context),
         }
         left
     }
 
-    fn leave_one(&mut self, context: &mut Context<'_, T>, leaving: &LeavingMember) -> Result<(), GroupError> {
+    fn leave_one(
+        &mut self,
+        context: &mut Context<'_, T>,
+        leaving: &LeavingMember,
+    ) -> Result<Arc<str>, GroupError> {
         let member = if leaving.member.is_empty() {
             let instance = leaving.instance.as_deref().ok_or(GroupError::UnknownMember)?;
             Arc::clone(
@@ -51,7 +60,7 @@ impl<T> Group<T> {
             Arc::clone(&leaving.member)
         };
         self.dismiss(context, &member);
-        Ok(())
+        Ok(member)
     }
 
     /// The group ends here: whoever waits is told why.

@@ -6,26 +6,26 @@ use bytes::Bytes;
 
 use super::{Gathering, Group, InitialDelay, Phase, Unsynced};
 use crate::error::GroupError;
-use crate::shard::{Completion, Context, Happening};
+use crate::shard::{Cause, Completion, Context, Happening};
 
 impl<T> Group<T> {
     /// Members changed: begins a rebalance, or ends the one that was waiting for exactly this.
-    pub(super) fn rebalance_or_complete(&mut self, context: &mut Context<'_, T>) {
+    pub(super) fn rebalance_or_complete(&mut self, context: &mut Context<'_, T>, cause: Cause) {
         match self.phase {
             Phase::PreparingRebalance(_) => self.complete_join_if_all_joined(context),
-            _ => self.prepare_rebalance(context),
+            _ => self.prepare_rebalance(context, cause),
         }
     }
 
     /// Everybody must join again. A group that was empty waits a while for more members first.
-    pub(crate) fn prepare_rebalance(&mut self, context: &mut Context<'_, T>) {
+    pub(crate) fn prepare_rebalance(&mut self, context: &mut Context<'_, T>, cause: Cause) {
         if self.roster.is_empty() {
             return self.desert(context); // Whoever was told to come back finds an empty group.
         }
         if matches!(self.phase, Phase::CompletingRebalance(_)) {
             self.answer_parked_syncs(context, GroupError::RebalanceInProgress);
         }
-        context.tell(&self.id, self.generation, Happening::Rebalances);
+        context.tell_why(&self.id, self.generation, Happening::Rebalances, cause);
         let rebalance_timeout_ms = self.roster.rebalance_timeout_ms();
         if matches!(self.phase, Phase::Empty) {
             let delay_ms = context.config.initial_rebalance_delay_ms.max(0);
@@ -100,7 +100,7 @@ impl<T> Group<T> {
             .roster
             .ids(|member| !member.is_joining() && member.instance.is_none())
         {
-            self.dismiss(context, &absent);
+            self.expire(context, &absent, Cause::RebalanceTimeout);
         }
         if self.roster.is_empty() {
             return self.desert(context);

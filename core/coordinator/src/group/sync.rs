@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::{Group, Phase, Unsynced};
 use crate::error::{GroupError, WriteError};
 use crate::request::{SyncGroup, Synced};
-use crate::shard::{Completion, Context, Happening};
+use crate::shard::{Cause, Completion, Context, Happening};
 
 /// The assignment of one generation, on its way into the log.
 #[derive(Debug)]
@@ -121,7 +121,7 @@ impl<T> Group<T> {
     ) {
         if self.awaits(assigned.generation) {
             self.answer_parked_syncs(context, error);
-            self.prepare_rebalance(context);
+            self.prepare_rebalance(context, Cause::WriteFailed);
         }
     }
 

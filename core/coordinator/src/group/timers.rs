@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::{Group, Phase};
-use crate::shard::{Context, Happening};
+use crate::shard::{Cause, Context, Happening};
 
 /// A tick walks over all members, so the next is a millisecond later for so many of them at least: those of a large group that
 /// fall silent one after the other go together.
@@ -39,14 +39,24 @@ impl<T> Group<T> {
         };
         unsynced.until = None;
         let members = std::mem::take(&mut unsynced.members);
-        if members.is_empty() {
+        let Some(first) = members.iter().next().cloned() else {
             return;
-        }
+        };
         for member in members {
-            context.tell(&self.id, self.generation, Happening::Expired(Arc::clone(&member)));
-            self.dismiss(context, &member);
+            self.expire(context, &member, Cause::RebalanceTimeout);
         }
-        self.prepare_rebalance(context);
+        self.prepare_rebalance(context, Cause::Expired(first));
+    }
+
+    /// Removes a member that missed a deadline.
+    pub(super) fn expire(&mut self, context: &mut Context<'_, T>, id: &Arc<str>, cause: Cause) {
+        context.tell_why(
+            &self.id,
+            self.generation,
+            Happening::Expired(Arc::clone(id)),
+            cause,
+        );
+        self.dismiss(context, id);
     }
 
     /// Ids that nobody came back with lapse; a rebalance may have waited for just them.
@@ -73,10 +83,9 @@ impl<T> Group<T> {
         if member.is_excused() {
             return; // It is expected again once its parked request is answered.
         }
-        context.tell(&self.id, self.generation, Happening::Expired(Arc::clone(id)));
-        self.dismiss(context, id);
+        self.expire(context, id, Cause::SessionTimeout);
         if !matches!(self.phase, Phase::Empty) {
-            self.rebalance_or_complete(context);
+            self.rebalance_or_complete(context, Cause::Expired(Arc::clone(id)));
         }
     }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::{Fact, Holding, Kind, Member, MemberState, RecordedGroup};
 use crate::error::GroupError;
 use crate::request::{CommitOffsets, OffsetToCommit};
-use crate::shard::{Context, Happening};
+use crate::shard::{Cause, Context, Happening};
 use crate::time::Now;
 
 /// Whether a member goes by the `group.instance.id` that it claims: an older incarnation is fenced (KIP-345).
@@ -61,11 +61,15 @@ impl<K: Kind> RecordedGroup<K> {
     /// Erases those whose time is up, and sets when to look again. Whether there were any.
     pub(crate) fn expire<T>(&mut self, context: &mut Context<'_, T>) -> bool {
         let expired = self.watch.expire(context.now);
-        for id in &expired {
-            self.erase(id);
-            context.tell(&self.id, self.facts.group_epoch(), Happening::Expired(id.clone()));
+        let Some(first) = expired.first().map(|(id, _)| id.clone()) else {
+            return false;
+        };
+        for (id, cause) in expired {
+            self.erase(&id);
+            context.tell_why(&self.id, self.facts.group_epoch(), Happening::Expired(id), cause);
         }
-        !expired.is_empty()
+        self.cause = Some(Cause::Expired(first));
+        true
     }
 
     pub(crate) fn set_holding(&mut self, id: &Arc<str>, holding: Holding<K::Held>) {

@@ -2,7 +2,8 @@
 //! deadlines.
 //!
 //! Such a group decides on what was decided last, committed or not: [`RecordedGroup::record`] is the only way to change it. The
-//! shard holds answers back until they are committed, and rebuilds the group when the log refuses a write (ADR 0043).
+//! shard holds answers back until they are committed, and rebuilds the group when the log refuses a write
+//! (`docs/design/coordinators.md`).
 
 mod facts;
 mod members;
@@ -18,7 +19,7 @@ pub(crate) use members::judge_instance;
 use crate::consumer::ClassicOffer;
 use crate::ledger::GroupType;
 use crate::record::Record;
-use crate::shard::{Context, Happening};
+use crate::shard::{Cause, Context, Happening};
 use crate::tally::Tally;
 use crate::time::Now;
 use crate::watch::Watch;
@@ -32,6 +33,8 @@ impl<V: Clone + Debug + Default + PartialEq + 'static> Value for V {}
 pub(crate) trait Member: Value {
     /// Its `group.instance.id`.
     fn instance(&self) -> Option<&Arc<str>>;
+    /// Its `client.id` and its address.
+    fn client(&self) -> (&Arc<str>, &Arc<str>);
     /// How long it may take to do what it is told.
     fn rebalance_timeout_ms(&self) -> i32;
     /// Set where it speaks the classic protocol.
@@ -96,6 +99,10 @@ pub(crate) struct RecordedGroup<K: Kind> {
     settled: Tally<i32>,
     /// What the decision at hand has recorded.
     pub(crate) unwritten: Vec<Record>,
+    /// The first change of members since [`RecordedGroup::report_rebalance`].
+    cause: Option<Cause>,
+    /// The group epoch at that call.
+    reported_epoch: i32,
 }
 
 impl<K: Kind> RecordedGroup<K> {
@@ -111,6 +118,7 @@ impl<K: Kind> RecordedGroup<K> {
     pub(crate) fn of_facts(id: Arc<str>, facts: &Facts<K>, now: Now, session_timeout_ms: i32) -> Self {
         let mut group = Self::found(id);
         group.facts = facts.clone();
+        group.reported_epoch = facts.group_epoch();
         for (id, member) in facts.members.iter() {
             group
                 .instances
@@ -132,6 +140,9 @@ impl<K: Kind> RecordedGroup<K> {
     pub(crate) fn record(&mut self, fact: FactOf<K>) {
         match &fact {
             Fact::Member(id, member) => {
+                if self.cause.is_none() {
+                    self.cause = Some(self.cause_of(id, member.as_deref()));
+                }
                 if let Some(instance) = self.facts.members.get(id).and_then(|it| it.instance()) {
                     self.instances.remove(instance);
                 }
@@ -151,6 +162,27 @@ impl<K: Kind> RecordedGroup<K> {
         }
         K::change(self, fact.clone());
         self.unwritten.push(K::record(self.id.clone(), fact));
+    }
+
+    fn cause_of(&self, id: &Arc<str>, member: Option<&K::Member>) -> Cause {
+        match member.map(Member::client) {
+            None => Cause::Left(id.clone()),
+            Some(_) if self.facts.members.contains_key(id) => Cause::Updated(id.clone()),
+            Some((client_id, client_host)) => Cause::Joined {
+                member: id.clone(),
+                client_id: client_id.clone(),
+                client_host: client_host.clone(),
+            },
+        }
+    }
+
+    /// Reports a rebalance if the group epoch has risen since the last call.
+    pub(crate) fn report_rebalance<T>(&mut self, context: &mut Context<'_, T>) {
+        let (epoch, cause) = (self.facts.group_epoch(), self.cause.take());
+        if std::mem::replace(&mut self.reported_epoch, epoch) < epoch && self.members() > 0 {
+            let cause = cause.unwrap_or(Cause::MetadataChanged);
+            context.tell_why(&self.id, epoch, Happening::Rebalances, cause);
+        }
     }
 
     fn count_settled(&mut self, holding: &Holding<K::Held>, change: isize) {
@@ -217,6 +249,7 @@ impl<K: Kind> RecordedGroup<K> {
             }
         }
         self.set_target_epoch(epoch, context.now.wall_ms);
+        self.report_rebalance(context);
         context.tell(&self.id, epoch, Happening::Assigned(of.members.len()));
     }
 

@@ -123,11 +123,7 @@ impl<T> GroupShard<T> {
             &answer
             && let Some(what) = Happening::of_refusal(*error, self.free_bytes(), &self.config)
         {
-            decision.events.push(GroupEvent {
-                group: id.into(),
-                generation: 0,
-                what,
-            });
+            decision.events.push(GroupEvent::new(id.into(), 0, what));
         }
         let last = match decision.writes.last_mut() {
             Some(Proposal { completion, .. }) => Some(Some(completion)),

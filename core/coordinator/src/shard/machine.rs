@@ -6,7 +6,7 @@ use bytes::Bytes;
 use model::Uuid;
 use wire::records::{Batch, ControlRecordType, DecompressionLimit, RecordError};
 
-use super::{Completion, Decision, GroupEvent, GroupShard, Marker, Step, Write};
+use super::{Cause, Completion, Decision, GroupEvent, GroupShard, Marker, Step, Write};
 use crate::batch::{EncodeBatchError, Passed, ValueVersions, encode_write, replay};
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
@@ -76,7 +76,7 @@ impl<T> Machine<T> for GroupShard<T> {
             };
             let mut group = Group::restore(Arc::clone(id), metadata, now);
             if group.members() > self.config.max_members {
-                group.prepare_rebalance(&mut decision.context(now, &self.config, 0));
+                group.prepare_rebalance(&mut decision.context(now, &self.config, 0), Cause::TooLarge);
             }
             self.room.insert(group);
         }

@@ -2,6 +2,7 @@
 //! between the two.
 
 mod consumers;
+mod event;
 mod expiry;
 mod flight;
 mod listing;
@@ -19,13 +20,14 @@ use std::sync::Arc;
 
 use wire::records::{ControlRecordType, EndTransactionMarker};
 
+pub use event::{Cause, GroupEvent, Happening};
 use expiry::Doomed;
 use flight::Flights;
 use removal::Removals;
 use room::Room;
 use step::refuse_all;
 pub(crate) use step::{Completion, Context, Decision, Proposal};
-pub use step::{GroupEvent, Happening, Step, Write};
+pub use step::{Step, Write};
 
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;

@@ -82,11 +82,8 @@ impl<T> GroupShard<T> {
         if !self.has_room(&request, in_transaction.is_some()) {
             let mut decision = Decision::answered(token, Answer::Commit(Err(GroupError::OffsetsFull)));
             if !std::mem::replace(&mut self.has_told_full, true) {
-                decision.events.push(GroupEvent {
-                    group: request.group,
-                    generation: request.generation,
-                    what: Happening::OffsetsFull,
-                });
+                let event = GroupEvent::new(request.group, request.generation, Happening::OffsetsFull);
+                decision.events.push(event);
             }
             return decision;
         }

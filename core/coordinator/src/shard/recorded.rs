@@ -1,4 +1,5 @@
-//! What the shard does alike for all kinds of groups that are whole in the log and decide on their newest state (ADR 0043).
+//! What the shard does alike for all kinds of groups that are whole in the log and decide on their newest state
+//! (`docs/design/coordinators.md`).
 //! Each kind has a room of its own; a name is in one of them at most.
 
 use std::sync::Arc;
@@ -111,6 +112,7 @@ impl<T> GroupShard<T> {
         let group = room.get_mut(id)?;
         let context = &mut decision.context(now, config, free_bytes);
         let result = act(group, context);
+        group.report_rebalance(context);
         let records = std::mem::take(&mut group.unwritten);
         if !records.is_empty() {
             context.write(id, records, Completion::Told(Vec::new()));

@@ -1,10 +1,10 @@
 //! What comes out of a decision: answers for now, and writes whose answers come when they are committed.
 
-use std::fmt;
 use std::sync::Arc;
 
 use wire::records::EndTransactionMarker;
 
+use super::event::{Cause, GroupEvent, Happening};
 use crate::config::GroupConfig;
 use crate::error::GroupError;
 use crate::group::{Assigned, Replaced};
@@ -66,81 +66,6 @@ pub(crate) struct Decision<T> {
     pub(crate) answers: Vec<(T, Answer)>,
     pub(crate) writes: Vec<Proposal<T>>,
     pub(crate) events: Vec<GroupEvent>,
-}
-
-/// Something that happened to a group.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GroupEvent {
-    /// The group.
-    pub group: Arc<str>,
-    /// The generation it is at.
-    pub generation: i32,
-    /// What happened.
-    pub what: Happening,
-}
-
-/// What happened.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Happening {
-    /// Members must join again.
-    Rebalances,
-    /// A generation began, of so many members.
-    Gathered(usize),
-    /// So many members have new targets.
-    Assigned(usize),
-    /// They have not, for want of room.
-    NotAssigned,
-    /// The host is to run [`GroupShard::planning`](super::GroupShard::planning), or the same of a streams group.
-    PlanningDue,
-    /// The host is to fetch [`GroupShard::share_errand`](super::GroupShard::share_errand).
-    ErrandDue,
-    /// Everybody has an assignment.
-    Stable,
-    /// The last member is gone.
-    Empty,
-    /// A member was not heard of in time.
-    Expired(Arc<str>),
-    /// Offsets were refused for want of room. Told once between two sweeps.
-    OffsetsFull,
-    /// Somebody was refused while the groups of the node hold all they may, or nearly.
-    NodeFull,
-}
-
-impl Happening {
-    /// What there is to tell of a refusal, where the groups of the node may still take so many bytes.
-    pub(crate) fn of_refusal(
-        error: GroupError,
-        free_bytes: usize,
-        config: &GroupConfig,
-    ) -> Option<Happening> {
-        let is_short = free_bytes <= config.max_node_bytes / 64;
-        (error == GroupError::GroupFull && is_short).then_some(Happening::NodeFull)
-    }
-}
-
-impl fmt::Display for GroupEvent {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "group {:?}, generation {}: ", self.group, self.generation)?;
-        match &self.what {
-            Happening::Rebalances => f.write_str("rebalances"),
-            Happening::Gathered(members) => write!(f, "gathered {members} members"),
-            Happening::Assigned(members) => write!(f, "assigned to {members} members"),
-            Happening::NotAssigned => f.write_str(
-                "is not assigned, for it or all groups here hold the memory they may: subscribe to fewer \
-                 topics, or add brokers",
-            ),
-            Happening::PlanningDue => f.write_str("is to be assigned"),
-            Happening::ErrandDue => f.write_str("has state to begin or to delete"),
-            Happening::OffsetsFull => GroupError::OffsetsFull.fmt(f),
-            Happening::NodeFull => f.write_str(
-                "refuses a member, for the groups of this broker hold all the memory they may: delete groups \
-                 that are not used, empty ones too, or add brokers",
-            ),
-            Happening::Stable => f.write_str("stable"),
-            Happening::Empty => f.write_str("empty"),
-            Happening::Expired(member) => write!(f, "member {member:?} was not heard of in time"),
-        }
-    }
 }
 
 impl<T> Decision<T> {
@@ -271,10 +196,14 @@ impl<T> Context<'_, T> {
     }
 
     pub(crate) fn tell(&mut self, group: &Arc<str>, generation: i32, what: Happening) {
+        let event = GroupEvent::new(Arc::clone(group), generation, what);
+        self.decision.events.push(event);
+    }
+
+    pub(crate) fn tell_why(&mut self, group: &Arc<str>, generation: i32, what: Happening, cause: Cause) {
         self.decision.events.push(GroupEvent {
-            group: Arc::clone(group),
-            generation,
-            what,
+            cause: Some(cause),
+            ..GroupEvent::new(Arc::clone(group), generation, what)
         });
     }
 

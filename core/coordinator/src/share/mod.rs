@@ -1,8 +1,10 @@
 //! A share group (KIP-932): its members read the same partitions side by side, so nobody has anything to give up, and a member
 //! has its target as soon as it is told.
 //!
-//! It decides on its newest state, as a consumer group does (ADR 0043). How far it has read is kept by the share coordinator;
-//! the group only knows which partitions have state there, assigns no others, and sends errands to change that (ADR 0044).
+//! It decides on its newest state, as a consumer group does (`docs/design/coordinators.md`). How far
+//! it has read is kept by the share coordinator;
+//! the group only knows which partitions have state there, assigns no others, and sends errands to change that
+//! (`docs/design/share-groups.md`).
 
 mod assignor;
 mod errands;

@@ -60,7 +60,9 @@ impl FromStr for ShareKey {
                 partition: partition.parse().ok()?,
             })
         };
-        key().ok_or(ShareStateError::Invalid("a key is group:topic id:partition"))
+        key().ok_or(ShareStateError::Invalid(
+            "invalid share partition key; expected GROUP:TOPIC_ID:PARTITION",
+        ))
     }
 }
 
@@ -156,24 +158,22 @@ pub enum ShareStateError {
     #[error("the share partition is not initialized")]
     NotInitialized,
     /// This broker knows no such partition.
-    #[error("no such topic or partition")]
+    #[error("unknown topic or partition")]
     UnknownPartition,
     /// A later leader has read it.
-    #[error("a later leader has taken the share partition over")]
+    #[error("the leader epoch of the share partition is fenced")]
     FencedLeader,
     /// It was begun anew.
-    #[error("the state of the share partition is of another epoch")]
+    #[error("the state epoch of the share partition is fenced")]
     FencedState,
     /// It, or the state of the node, is as large as allowed.
-    #[error(
-        "the state of share groups holds all the memory it may: delete groups that are not used, or add brokers"
-    )]
+    #[error("share group state reached its memory limit; delete unused groups, or add brokers")]
     Full,
     /// This shard gave up its partition.
     #[error("this broker is no longer the coordinator")]
     NotCoordinator,
     /// What the request decided could not be made durable.
-    #[error("the decision was not written: {0}")]
+    #[error("cannot write to __share_group_state: {0}")]
     Write(#[from] WriteError),
 }
 

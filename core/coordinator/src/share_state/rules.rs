@@ -160,7 +160,7 @@ impl Kept {
         let is_sound = |it: &StateBatch| 0 <= it.first_offset && it.first_offset <= it.last_offset;
         if change.start_offset < NOT_BEGUN || !change.batches.iter().all(is_sound) {
             return Err(ShareStateError::Invalid(
-                "offsets are not negative, and no batch ends before it begins",
+                "offsets must not be negative, and a batch's last offset must not precede its first",
             ));
         }
         if change.batches.len() > ShareConfig::MAX_BATCHES {
@@ -265,7 +265,7 @@ fn initialize(
     start_offset: i64,
 ) -> Result<Option<ShareState>, ShareStateError> {
     if start_offset < NOT_BEGUN {
-        return Err(ShareStateError::Invalid("a start offset is -1 or more"));
+        return Err(ShareStateError::Invalid("the start offset must be at least -1"));
     }
     let before = kept.map(|kept| &*kept.sum.state);
     if before.is_some_and(|it| state_epoch != ANY_EPOCH && state_epoch < it.state_epoch) {

@@ -119,7 +119,7 @@ impl<T> ShareShard<T> {
     ) -> Result<Option<(StateEntry, Option<Kept>)>, ShareStateError> {
         if key.partition < 0 || key.group.is_empty() || key.group.len() > GroupConfig::MAX_GROUP_ID_BYTES {
             return Err(ShareStateError::Invalid(
-                "a group id has 1 to 1024 bytes, and no partition is negative",
+                "the group id must have 1 to 1024 bytes, and the partition must not be negative",
             ));
         }
         let catalog = &self.config.catalog;

@@ -136,6 +136,10 @@ impl Member for Worker {
         self.instance.as_ref()
     }
 
+    fn client(&self) -> (&Arc<str>, &Arc<str>) {
+        (&self.client_id, &self.client_host)
+    }
+
     fn rebalance_timeout_ms(&self) -> i32 {
         self.rebalance_timeout_ms
     }

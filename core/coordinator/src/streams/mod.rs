@@ -1,8 +1,8 @@
 //! A streams group (KIP-1071): the threads of a Kafka Streams application. They bring a topology instead of subscriptions, and
 //! are assigned tasks instead of partitions; the broker makes the topics that the application needs for itself.
 //!
-//! It lives as a consumer group does: all in the log but for its deadlines, deciding on what was decided last (ADR 0043). What
-//! it has of its own stands in ADR 0046.
+//! It lives as a consumer group does: all in the log but for its deadlines, deciding on what was decided last
+//! (`docs/design/coordinators.md`, which also describes what is specific to it).
 
 mod assignor;
 mod description;
@@ -193,7 +193,7 @@ impl StreamsGroup {
     /// The same in place of one whose write failed: what only that one knew holds on.
     pub(crate) fn succeed(&mut self, failed: StreamsGroup, now: Now) {
         self.watch.succeed(&failed.watch);
-        self.schedule.not_before = Some((now.after(SOON_MS), "a write that failed"));
+        self.schedule.not_before = Some((now.after(SOON_MS), "a failed write"));
         self.watch.wake_by(now.after(SOON_MS));
         self.own.shutdown = failed.own.shutdown.filter(|_| self.members() > 0);
         (self.own.progress, self.own.read) = (failed.own.progress, failed.own.read);

@@ -33,7 +33,8 @@ pub(crate) struct Schedule {
 impl Schedule {
     /// What the next plan waits for.
     pub(super) fn delay(&self) -> &'static str {
-        self.not_before.map_or("its being computed", |(_, why)| why)
+        self.not_before
+            .map_or("a computation in progress", |(_, why)| why)
     }
 
     /// Members are told to come soon unless this is far off.
@@ -161,8 +162,7 @@ impl StreamsGroup {
         let had: usize = self.facts.targets.iter().map(|(_, target)| target.len()).sum();
         // A task is in a target, and then in a workload.
         if tasks.saturating_sub(had) * 4 * TASK_BYTES > self.free_bytes(context) {
-            self.schedule.not_before =
-                Some((context.now.after(FULL_MS), "want of memory at the coordinator"));
+            self.schedule.not_before = Some((context.now.after(FULL_MS), "the coordinator's memory limit"));
             return context.tell(&self.id, self.facts.group_epoch(), Happening::NotAssigned);
         }
         self.schedule.ticket = Some(Arc::new(()));

@@ -62,30 +62,30 @@ pub struct Copartitioned {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTopology {
     /// More than a member may say.
-    #[error("a topology may take 2 MiB, and the id of a subtopology 255 bytes")]
+    #[error("a topology must not exceed 2 MiB, nor a subtopology id 255 bytes")]
     TooLarge,
     /// An epoch or a number of partitions below zero.
-    #[error("neither the epoch of a topology nor a number of partitions may be negative")]
+    #[error("the topology epoch and partition counts must not be negative")]
     Negative,
     /// Apache Kafka's tests know these words.
     #[error("Changelog topic {0} must have an undefined partition count, but it is set to {1}.")]
     SizedChangelog(Arc<str>, i32),
     /// A subtopology without tasks.
-    #[error("subtopology {0} reads no topic")]
+    #[error("subtopology {0} has no source topic")]
     NoInput(Arc<str>),
     /// A committed offset would be that of two tasks.
-    #[error("topic {0} is read twice")]
+    #[error("topic {0} is listed as a source more than once")]
     ReadTwice(Arc<str>),
     /// A place beyond its list.
-    #[error("subtopology {0} wants topics copartitioned that it does not read")]
+    #[error("subtopology {0} has a copartition group with topics that are not its sources")]
     NotRead(Arc<str>),
     /// Apache Kafka makes maps of these lists, and fails on one that has a key twice.
-    #[error(
-        "subtopology {0} repeats a changelog, a setting of a topic, or a topic among those that it joins"
-    )]
+    #[error("subtopology {0} has a duplicate changelog topic, topic config or copartitioned topic")]
     Repeats(Arc<str>),
     /// Nothing says how large a repartition topic is to be.
-    #[error("repartition topic {0} has no number of partitions: nothing writes to it, or only a loop")]
+    #[error(
+        "cannot determine the partition count of repartition topic {0}: it has no writer outside a cycle"
+    )]
     Unsized(Arc<str>),
 }
 

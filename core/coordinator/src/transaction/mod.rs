@@ -198,13 +198,13 @@ impl fmt::Display for TransactionEvent {
         match self {
             TransactionEvent::Ended(ending) => {
                 let end = if ending.commit { "committed" } else { "aborted" };
-                write!(f, "transaction of {:?}: {end}", ending.id)
+                write!(f, "transactional.id {:?}: transaction {end}", ending.id)
             }
             TransactionEvent::Full => TransactionError::Full.fmt(f),
             TransactionEvent::TimedOut(id) => {
                 write!(
                     f,
-                    "transaction of {id:?}: took longer than transaction.timeout.ms, and is aborted"
+                    "transactional.id {id:?}: aborting the transaction, which exceeded transaction.timeout.ms"
                 )
             }
         }
@@ -221,34 +221,34 @@ pub enum TransactionError {
     #[error("transactional.id must have 1 to 32767 bytes")]
     InvalidId,
     /// The time-out is none, or above what is allowed.
-    #[error("transaction.timeout.ms must lie between 1 and transaction.max.timeout.ms of the broker")]
+    #[error("transaction.timeout.ms must be between 1 and the broker's transaction.max.timeout.ms")]
     InvalidTimeout,
     /// The producer id is not that of the transactional id.
     #[error("the producer id does not belong to the transactional id")]
     InvalidMapping,
     /// Somebody has taken over.
-    #[error("a newer producer has the transactional id")]
+    #[error("fenced by a newer producer with the same transactional.id")]
     Fenced,
     /// Another step of it is under way.
-    #[error("the transaction is at another step: try again")]
+    #[error("a concurrent operation on the transaction is in progress; retry")]
     Concurrent,
     /// It cannot end like that.
-    #[error("the transaction cannot do this at the state it is in")]
+    #[error("the operation is invalid in the transaction's current state")]
     InvalidState,
     /// The request is to be repeated with a producer id that nobody has had.
     #[error("a new producer id is needed")]
     NeedsProducerId,
     /// The ids of this node hold as much as they may.
     #[error(
-        "transactional ids hold all the memory they may, and new ones are refused: have producers reuse \
-         their transactional.id, lower transactional.id.expiration.ms, or add brokers"
+        "new transactional ids are rejected because the coordinator reached its memory limit; reuse \
+         transactional ids, lower transactional.id.expiration.ms, or add brokers"
     )]
     Full,
     /// This shard gave up its partition.
     #[error("this broker is no longer the coordinator")]
     NotCoordinator,
     /// The decision could not be made durable.
-    #[error("the decision was not written: {0}")]
+    #[error("cannot write to __transaction_state: {0}")]
     Write(#[from] WriteError),
 }
 

@@ -181,7 +181,7 @@ impl World {
     }
 
     fn begin_run(&mut self, errand: Errand) {
-        // What comes after a deletion cannot be told from what a new group asks (ADR 0044).
+        // What comes after a deletion cannot be told from what a new group asks (docs/design/share-groups.md).
         if !errand.delete.is_empty() {
             self.sent.clear();
         }

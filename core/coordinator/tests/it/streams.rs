@@ -613,7 +613,7 @@ fn a_large_group_is_assigned_by_the_host_and_one_beyond_its_bounds_not_at_all() 
     host.tells(join("c"), "GroupFull");
 
     let mut host = self::host(1_000_000);
-    assert!(host.statuses(join("a")).contains("want of memory"));
+    assert!(host.statuses(join("a")).contains("memory limit"));
     assert!(host.shard.streams_planning("g").is_none());
 }
 

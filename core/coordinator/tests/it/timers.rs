@@ -259,15 +259,16 @@ fn what_happens_to_a_group_is_told() {
     assert_eq!(
         stage.events,
         [
-            "group \"g\", generation 0: rebalances",
-            "group \"g\", generation 1: gathered 1 members",
-            "group \"g\", generation 1: stable",
-            "group \"g\", generation 1: rebalances",
-            "group \"g\", generation 2: gathered 2 members",
-            "group \"g\", generation 2: member \"a1\" was not heard of in time",
-            "group \"g\", generation 2: rebalances",
-            "group \"g\", generation 2: member \"b1\" was not heard of in time",
-            "group \"g\", generation 3: empty",
+            r#"0: rebalance started: member "a1" joined (client.id "client", host /127.0.0.1)"#,
+            "1: 1 member joined",
+            "1: state is Stable",
+            r#"1: rebalance started: member "b1" joined (client.id "client", host /127.0.0.1)"#,
+            "2: 2 members joined",
+            r#"2: member "a1" expired: no heartbeat within the session timeout"#,
+            r#"2: rebalance started: member "a1" expired"#,
+            r#"2: member "b1" expired: no heartbeat within the session timeout"#,
+            "3: state is Empty",
         ]
+        .map(|line| format!("group \"g\", generation {line}"))
     );
 }
