@@ -35,31 +35,31 @@ pub enum AclError {
     #[error("Invalid empty resource name")]
     NoName,
     /// A principal without a type.
-    #[error("A principal is a type, a colon and a name, such as User:alice; `{0}` has no colon")]
+    #[error("Invalid principal `{0}`: expected TYPE:NAME, such as User:alice")]
     Principal(Arc<str>),
     /// No host.
-    #[error("The host must not be empty; * stands for all")]
+    #[error("The host must not be empty; use * for any host")]
     NoHost,
     /// A network that is none.
-    #[error("Invalid CIDR notation '{0}': a network is an address and a number of bits, such as 10.0.0.0/8")]
+    #[error("Invalid CIDR notation '{0}': expected ADDRESS/PREFIX, such as 10.0.0.0/8")]
     Network(Arc<str>),
     /// A network that not all nodes might know as one.
     #[error("CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.")]
     NoNetworksYet,
     /// A text that nobody has.
-    #[error("The name, the principal and the host of an ACL have {TEXT_BYTES_MAX} bytes each at most")]
+    #[error("The resource name, principal and host of an ACL must not exceed {TEXT_BYTES_MAX} bytes each")]
     LongText,
     /// More than one request may make.
-    #[error("One request makes {ACLS_PER_REQUEST_MAX} ACLs at most, with {BYTES_MAX} bytes of names")]
+    #[error("A request can create at most {ACLS_PER_REQUEST_MAX} ACLs, with {BYTES_MAX} bytes of names")]
     TooManyMade,
     /// More than the cluster keeps.
-    #[error("ACLs take all the {HELD_BYTES_MAX} bytes they may: remove some, or use prefixes")]
+    #[error("ACLs reached their limit of {HELD_BYTES_MAX} bytes; remove some, or use prefixed patterns")]
     Full,
     /// More than one request may remove.
     #[error("Cannot remove more than {ACLS_PER_REQUEST_MAX} acls in a single delete operation.")]
     TooManyRemoved,
     /// More than one request may look at, or be told of.
-    #[error("Too many filters, or too wide ones, for one request: send fewer at a time")]
+    #[error("Too many or too broad ACL filters in one request; send fewer at a time")]
     TooManyFilters,
 }
 

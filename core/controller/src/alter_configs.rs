@@ -116,15 +116,13 @@ pub enum AlterConfigsError {
     UnknownNode(BrokerId),
     /// Too much at one time.
     #[error(
-        "Unable to perform excessively large batch operation: at most {most} settings of {bytes} bytes at a time.",
+        "Unable to perform excessively large batch operation: at most {most} configs and {bytes} bytes per request.",
         most = RECORDS_MAX,
         bytes = BYTES_MAX
     )]
     Limit,
     /// Too much in all.
-    #[error(
-        "The settings of this type of resource take all the {HELD_BYTES_MAX} bytes they may: delete some."
-    )]
+    #[error("The configs of this resource type reached their limit of {HELD_BYTES_MAX} bytes; delete some.")]
     Full,
     /// A value would not fit into an answer.
     #[error("The value of {0} would be longer than 32767 bytes.")]
@@ -383,7 +381,7 @@ impl Context<'_> {
                     Reach::One
                 };
                 if set().any(|(name, _)| name == "cordoned.log.dirs") && !self.image.features.has_cordons() {
-                    let why = "cordoned.log.dirs needs metadata.version 4.3-IV0: upgrade that first.";
+                    let why = "cordoned.log.dirs requires metadata.version 4.3-IV0 or higher.";
                     return Err(AlterConfigsError::Config(why.to_owned()));
                 }
                 check_running_broker(&set().collect::<Vec<_>>(), reach)?;
@@ -529,10 +527,10 @@ impl AlterConfigs {
         let name = &*self.name;
         let wrong = match name.parse::<i32>() {
             _ if name.len() > NAME_BYTES_MAX => {
-                format!("A resource name has {NAME_BYTES_MAX} bytes at most.")
+                format!("A resource name must not exceed {NAME_BYTES_MAX} bytes.")
             }
             Ok(id) if self.kind == ConfigKind::BROKER && id.to_string() != name => {
-                format!("Broker {id} has to be named {id}, not {name}.")
+                format!("Invalid broker resource name {name}: expected {id}.")
             }
             _ => return Ok(()),
         };

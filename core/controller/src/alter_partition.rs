@@ -31,34 +31,40 @@ pub struct ProposedPartition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposalError {
     /// There is no such topic.
-    #[error("no topic has this id")]
+    #[error("unknown topic id")]
     UnknownTopic,
     /// The topic has no such partition.
-    #[error("the topic has no such partition")]
+    #[error("unknown partition")]
     UnknownPartition,
     /// The leader knows a newer state than this controller, so there is a newer controller.
-    #[error("the proposal is newer than what this controller knows: another one leads by now")]
+    #[error(
+        "the request has a newer epoch than this controller knows, so it is no longer the active controller"
+    )]
     NewerEpoch,
     /// Another leader was elected.
-    #[error("a newer leader was elected")]
+    #[error("fenced leader epoch: a newer leader was elected")]
     FencedLeaderEpoch,
     /// Who proposes does not lead.
-    #[error("only the leader proposes who is in sync")]
+    #[error("only the leader can change the ISR")]
     NotLeader,
     /// The partition has changed since.
-    #[error("the partition has changed since")]
+    #[error("stale partition epoch")]
     OldPartitionEpoch,
     /// Not an in-sync set of this partition.
-    #[error("an in-sync set has replicas of the partition, each once, and the leader among them")]
+    #[error("invalid ISR: it must contain the leader, and only distinct replicas of the partition")]
     InvalidIsr,
     /// A leader that has not recovered is in sync alone, and does not go back to that.
-    #[error("a leader that recovers is alone in sync, and one that has recovered stays so")]
+    #[error(
+        "a RECOVERING leader must be the only ISR member, and a RECOVERED one cannot return to RECOVERING"
+    )]
     InvalidRecovery,
     /// A member is fenced or about to stop, lies in a directory that is offline, or was restarted since its log was compared.
-    #[error("a member of the in-sync set is not eligible: fenced, stopping, offline, or restarted")]
+    #[error(
+        "ineligible replica in the ISR: it is fenced, shutting down, offline or has a stale broker epoch"
+    )]
     IneligibleReplica,
     /// The proposal was carried out, and ended a reassignment that takes the leadership away.
-    #[error("the reassignment that this completed elected another leader")]
+    #[error("the ISR change completed a reassignment, which elected a new leader")]
     NewLeaderElected,
 }
 

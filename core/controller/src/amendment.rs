@@ -1,4 +1,5 @@
-//! A process that registers once more, under the epoch that it has: a log directory is back, or is about to be (ADR 0055).
+//! A process that registers once more, under the epoch that it has: a log directory is back, or is about to be
+//! (`docs/design/operations.md`).
 //!
 //! What lies in its other directories is not touched. A replica that comes back with less than it had is named first, while
 //! its directory is still away: what the epoch of a broker does for all its replicas, a new leader epoch does for this one.

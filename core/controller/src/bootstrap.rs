@@ -19,7 +19,7 @@ const TRANSACTIONS: i16 = 13;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum FeatureError {
     /// Not a release that can be asked for.
-    #[error("unknown release version {0}; known are {first} to {last}, or a release such as 4.0", first = first_release(), last = last_release())]
+    #[error("unknown release version {0}; expected {first} to {last}, or a release such as 4.0", first = first_release(), last = last_release())]
     Release(String),
     /// Not a feature.
     #[error("Unsupported feature: {name}. Supported features are: {known}")]
@@ -30,7 +30,7 @@ pub enum FeatureError {
         known: String,
     },
     /// Not a level of the feature.
-    #[error("{name} has no level {level}: it has levels {min} to {max}")]
+    #[error("unsupported level {level} for {name}; supported levels are {min} to {max}")]
     Level {
         /// The feature.
         name: &'static str,
@@ -42,7 +42,7 @@ pub enum FeatureError {
         max: i16,
     },
     /// One feature needs another.
-    #[error("{name} at level {level} needs metadata.version at level {needs} or higher")]
+    #[error("{name} level {level} requires metadata.version level {needs} or higher")]
     Needs {
         /// The feature.
         name: &'static str,

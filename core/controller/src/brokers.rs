@@ -24,20 +24,20 @@ pub enum BrokerError {
     },
     /// Another process serves under this id, or did until a moment ago.
     #[error(
-        "another process is registered as broker {0}; if that one has ended, this resolves itself when its session does"
+        "another process is registered as broker {0}; if it has stopped, retry after its session expires"
     )]
     Duplicate(BrokerId),
     /// Its partitions would be left to brokers that may have ended with it.
     #[error(
-        "broker {0} waits for others that are in sync with it and were not heard yet; this resolves itself when they \
-         are, or their sessions end"
+        "broker {0} cannot register until the other ISR members of its partitions send a heartbeat or their \
+         sessions expire"
     )]
     OthersUnheard(BrokerId),
     /// There is no such broker.
     #[error("broker {0} is not registered")]
     Unknown(BrokerId),
     /// It cannot work with what the cluster uses.
-    #[error("the cluster uses {feature} at level {level}, this node works with levels {} to {}", supported.min, supported.max)]
+    #[error("the cluster uses {feature} level {level}, but this node supports levels {} to {}", supported.min, supported.max)]
     Feature {
         /// The feature.
         feature: Arc<str>,
@@ -47,7 +47,7 @@ pub enum BrokerError {
         supported: LevelRange,
     },
     /// The cluster's level has no records for this.
-    #[error("metadata.version {level} does not know this yet, it needs {needs}")]
+    #[error("the operation requires metadata.version level {needs}, but the cluster is at level {level}")]
     Level {
         /// The cluster's level.
         level: i16,
@@ -55,13 +55,13 @@ pub enum BrokerError {
         needs: i16,
     },
     /// It does not say what it can work with.
-    #[error("a registration has to name the levels of metadata.version that the broker works with")]
+    #[error("the registration does not list the broker's supported metadata.version levels")]
     WithoutLevels,
     /// Its directories are not its own, or not named right.
     #[error("{0}")]
     Directories(String),
     /// No node has so much to say of itself.
-    #[error("the listeners, features and directories of a node take {0} bytes, more than a registration may")]
+    #[error("the registration is too large: {0} bytes of listeners, features and directories")]
     TooLarge(usize),
 }
 

@@ -99,13 +99,13 @@ pub enum QuotaError {
     #[error("{0} cannot be a fractional value.")]
     Fraction(Arc<str>),
     /// More than one request may change.
-    #[error("Too many quotas, or too long names, for one request")]
+    #[error("Too many quotas or too many bytes of entity names in one request")]
     Limit,
     /// A name that nobody has.
-    #[error("The name of a quota entity has {NAME_BYTES_MAX} bytes at most")]
+    #[error("A quota entity name must not exceed {NAME_BYTES_MAX} bytes")]
     LongName,
     /// More than the cluster keeps.
-    #[error("Quotas take all the {HELD_BYTES_MAX} bytes they may: remove some")]
+    #[error("Quotas reached their limit of {HELD_BYTES_MAX} bytes; remove some")]
     Full,
 }
 

@@ -63,19 +63,19 @@ pub enum TokenError {
     #[error("the current metadata.version does not support delegation tokens")]
     Unsupported,
     /// There is no such token.
-    #[error("there is no such token")]
+    #[error("delegation token not found")]
     NotFound,
     /// Its time is over.
     #[error("the token has expired")]
     Expired,
     /// Who asks is neither its owner nor a renewer.
-    #[error("the token is somebody else's")]
+    #[error("the principal is not the token's owner or a renewer")]
     Foreign,
     /// Too many renewers, or too long names.
-    #[error("a token with its principals takes {TOKEN_BYTES_MAX} bytes at most")]
+    #[error("a token and its principals must not exceed {TOKEN_BYTES_MAX} bytes")]
     Large,
     /// More than the cluster keeps, of all or of one who asks.
-    #[error("tokens take all the room they may: expire some")]
+    #[error("delegation tokens reached their total size limit; expire some")]
     Full,
 }
 

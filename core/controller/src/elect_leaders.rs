@@ -23,7 +23,7 @@ pub enum ElectionType {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ElectionError {
     /// There is no such partition.
-    #[error("there is no partition {partition} of a topic {topic:.249}")]
+    #[error("partition {topic:.249}-{partition} does not exist")]
     Unknown {
         /// The topic.
         topic: Arc<str>,
@@ -31,13 +31,13 @@ pub enum ElectionError {
         partition: i32,
     },
     /// It has the leader that is asked for, or has one.
-    #[error("the partition has such a leader already")]
+    #[error("leader election is not needed for the partition")]
     NotNeeded,
     /// The first replica is not in sync, or not there.
-    #[error("the preferred leader is not in sync, or its broker does not serve")]
+    #[error("the preferred leader is offline or not in the ISR")]
     PreferredNotAvailable,
     /// No replica is there.
-    #[error("no broker that holds the partition serves")]
+    #[error("all replicas of the partition are offline")]
     NoneAvailable,
 }
 

@@ -1,4 +1,4 @@
-//! The levels that a node says it works with, and when the level of our own formats may change (ADR 0059).
+//! The levels that a node says it works with, and when the level of our own formats may change (`docs/design/operations.md`).
 
 use std::collections::BTreeMap;
 
@@ -35,11 +35,11 @@ impl Context<'_> {
     ) -> Option<String> {
         if level_after(FORMAT) > 0 && level_after(METADATA_VERSION) < FORMAT_NEEDS {
             return Some(format!(
-                "{FORMAT} needs {METADATA_VERSION} at level {FORMAT_NEEDS} or higher."
+                "{FORMAT} requires {METADATA_VERSION} level {FORMAT_NEEDS} or higher."
             ));
         }
         if &*update.feature == RECOVERED {
-            return Some("It says whether the quorum was ever recovered, and cannot be changed.".to_owned());
+            return Some("This feature records quorum recoveries and cannot be changed.".to_owned());
         }
         let is_lost =
             |format: &Format| format.level() > update.level && self.image.features.has_written(*format);
@@ -48,7 +48,7 @@ impl Context<'_> {
             .find(is_lost)
             .filter(|_| &*update.feature == FORMAT)?;
         Some(format!(
-            "There is no way back from level {} once {}.",
+            "Level {} cannot be downgraded once {}.",
             lost.level(),
             lost.is_final_after()
         ))

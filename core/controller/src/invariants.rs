@@ -109,19 +109,19 @@ fn wrong_by_itself(partition: &Partition, minimum: usize) -> Option<&'static str
         distinct.len() == set.len() && set.iter().all(|member| partition.replicas.contains(member))
     };
     if partition.leader.is_some_and(|leader| !isr.contains(&leader)) {
-        Some("its leader is not in sync")
+        Some("the leader is not in the ISR")
     } else if !is_set_of_replicas(isr) || !is_set_of_replicas(eligible) {
-        Some("who is in sync or eligible must be a replica, and named once")
+        Some("the ISR and ELR must contain only distinct replicas")
     } else if !is_set_of_replicas(&partition.adding_replicas)
         || !is_set_of_replicas(&partition.removing_replicas)
     {
-        Some("who is added or removed must be a replica, and named once")
+        Some("adding and removing replicas must be distinct replicas")
     } else if isr.iter().any(|member| eligible.contains(member)) {
-        Some("a replica is both in sync and eligible")
+        Some("a replica is in both the ISR and the ELR")
     } else if !eligible.is_empty() && !isr.is_empty() && isr.len() >= minimum {
-        Some("replicas are eligible though writes count without them")
+        Some("the ELR is not empty although the ISR satisfies min.insync.replicas")
     } else if partition.leader_recovery == LeaderRecovery::Recovering && isr.len() > 1 {
-        Some("a leader that recovers is not alone in sync")
+        Some("a recovering leader is not the only ISR member")
     } else {
         None
     }
@@ -143,18 +143,16 @@ fn wrong_since(before: &Partition, after: &Partition) -> Option<&'static str> {
     let is_removed = |broker: &BrokerId| !after.replicas.contains(broker);
     let is_new = after.leader.is_some() && after.leader != before.leader;
     if after.partition_epoch <= before.partition_epoch || after.leader_epoch < before.leader_epoch {
-        Some("its epochs do not rise")
+        Some("the epochs do not increase")
     } else if is_new && after.leader_epoch == before.leader_epoch {
-        Some("a new leader has the epoch of the one before")
+        Some("the leader changed without a new leader epoch")
     } else if after.leader_epoch == before.leader_epoch && before.replicas.iter().any(is_removed) {
-        Some(
-            "a replica is removed within a leader's epoch: were it added again, it would count for what it had",
-        )
+        Some("a replica was removed without a new leader epoch")
     } else if is_new
         && after.leader_recovery == LeaderRecovery::Recovered
         && !after.leader.as_ref().is_some_and(could_lead)
     {
-        Some("its new leader was neither in sync nor eligible, and is not marked so")
+        Some("the new leader was in neither the ISR nor the ELR, and is not marked as recovering")
     } else {
         None
     }

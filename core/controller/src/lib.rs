@@ -171,8 +171,8 @@ impl Context<'_> {
         }
         if wanted > served.saturating_add(kept) {
             return Err(TopicError::Limit(format!(
-                "There are {present} partitions, {additional} more would exceed the {served} that the limit of open files \
-                 allows: raise it (ulimit -n) and start the node again, or lower max.connections."
+                "There are {present} partitions, {additional} more would exceed the {served} that the open file limit \
+                 allows; raise it (ulimit -n) and restart the node, or lower max.connections."
             )));
         }
         Ok(())

@@ -25,13 +25,13 @@ pub struct PlacedReplica {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlacedReplicaError {
     /// There is no such topic.
-    #[error("no topic has this id")]
+    #[error("unknown topic id")]
     UnknownTopic,
     /// The topic has no such partition.
-    #[error("the topic has no such partition")]
+    #[error("unknown partition")]
     UnknownPartition,
     /// The broker is none of its replicas.
-    #[error("the broker does not hold this partition")]
+    #[error("the broker is not a replica of this partition")]
     NoReplica,
 }
 

@@ -25,7 +25,7 @@ pub enum MinInsyncError {
     OfOneBroker,
     /// A node's configuration would decide in its place.
     #[error(
-        "min.insync.replicas of the cluster cannot be removed while replicas can be eligible: set it to another value"
+        "the cluster-wide min.insync.replicas cannot be removed while ELR is enabled; set another value instead"
     )]
     Removed,
     /// The settings contradict what is there.

@@ -26,7 +26,7 @@ impl Context<'_> {
         };
         match self.image.cluster.brokers().find(|it| !it.tells_durable_end()) {
             Some(theirs) => Err(format!(
-                "Broker {} runs Apache Kafka, which would ignore {name}: set it when that broker is unregistered.",
+                "Broker {} runs Apache Kafka, which would ignore {name}: unregister that broker first.",
                 theirs.id
             )),
             None => Ok(()),
@@ -42,7 +42,7 @@ mod tests {
 
     #[test]
     fn these_are_the_keys_that_say_that_they_are_not_apache_kafkas() {
-        let says_so = |doc: &str| doc.contains("Gracchus's own") || doc.contains("Not Apache Kafka's");
+        let says_so = |doc: &str| doc.contains("Gracchus-specific") || doc.contains("Not in Apache Kafka");
         let own = topic_keys().iter().filter(|key| says_so(key.doc));
         assert!(own.clone().count() >= 3);
         assert!(

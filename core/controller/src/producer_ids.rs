@@ -25,7 +25,7 @@ pub enum ProducerIdError {
     #[error(transparent)]
     Broker(#[from] BrokerError),
     /// All ids were given out.
-    #[error("all producer ids have been given out")]
+    #[error("producer ids are exhausted")]
     Exhausted,
 }
 

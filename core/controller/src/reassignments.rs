@@ -68,7 +68,7 @@ pub enum ReassignmentError {
     /// The replicas that would stay may lack what was acknowledged.
     #[error(
         "Unable to revert partition assignment for {0}:{1} because it would require an unclean leader election. Start \
-         a broker that held it before the move, and wait until that is in sync."
+         one of the original replicas and wait until it is in the ISR."
     )]
     Unclean(Arc<str>, i32),
 }

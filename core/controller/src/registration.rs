@@ -83,7 +83,8 @@ pub struct BrokerRegistration {
     pub log_dirs: Vec<Uuid>,
     /// What they still have.
     pub kept: KeptLogs,
-    /// The registration that this only amends (ADR 0055); `None` from a process that starts, or that does not tell.
+    /// The registration that this only amends (`docs/design/operations.md`); `None`
+    /// from a process that starts, or that does not tell.
     pub amends: Option<BrokerEpoch>,
 }
 
@@ -120,7 +121,7 @@ impl Context<'_> {
         let wrong = |text: String| Err(BrokerError::Directories(text));
         let distinct: BTreeSet<Uuid> = registration.log_dirs.iter().copied().collect();
         if registration.log_dirs.is_empty() {
-            return wrong("a broker needs a log directory".to_owned());
+            return wrong("a broker must have at least one log directory".to_owned());
         }
         if distinct.len() < registration.log_dirs.len() {
             return wrong("two log directories have the same directory.id".to_owned());
@@ -129,9 +130,7 @@ impl Context<'_> {
             .iter()
             .find(|id| u128::from_be_bytes(id.0) < RESERVED_DIRECTORIES)
         {
-            return wrong(format!(
-                "{reserved} is no id of a directory, it stands for something else"
-            ));
+            return wrong(format!("directory id {reserved} is reserved"));
         }
         let mut others = self
             .image

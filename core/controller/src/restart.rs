@@ -1,4 +1,4 @@
-//! Whether a node may be restarted now, and what is in the way (ADR 0059). It changes nothing.
+//! Whether a node may be restarted now, and what is in the way (`docs/design/operations.md`). It changes nothing.
 //!
 //! The metadata name a broker as in sync for a whole session after it has died. So only who has given a sign of life since the
 //! question was put counts: a node that was killed a moment ago never makes the answer yes.
@@ -46,7 +46,7 @@ pub enum Reason {
     Recovering,
     /// The other voters are no majority now.
     Majority,
-    /// On ZooKeeper: the other nodes that may be the controller are silent.
+    /// On ZooKeeper: the other nodes with the controller role are unreachable.
     NoSuccessor,
     /// Partitions would have no leader.
     Offline,
@@ -58,7 +58,7 @@ pub enum Reason {
     Moving,
     /// The other voters can never be a majority.
     TooFewVoters,
-    /// On ZooKeeper: no other node may be the controller.
+    /// On ZooKeeper: no other node has the controller role.
     OnlyController,
     /// Partitions have no other replica.
     OnlyReplica,
@@ -73,29 +73,29 @@ impl Reason {
             Reason::Unknown => ("unknown-node", "the cluster has no such node"),
             Reason::Recovering => (
                 "recovering",
-                "it is still starting, or stops: a recovery would begin anew",
+                "the node is starting or stopping; a restart would repeat log recovery",
             ),
             Reason::Majority => (
                 "majority",
-                "the quorum would lack a majority, for voters are silent or behind",
+                "the quorum would lose its majority because other voters are unreachable or lagging",
             ),
             Reason::NoSuccessor => (
                 "no-successor",
-                "the other nodes that may be the controller are silent",
+                "the other nodes with the controller role are unreachable",
             ),
-            Reason::OnlyController => ("only-controller", "no other node may be the controller"),
-            Reason::Offline => ("offline", "partitions would be without a leader"),
+            Reason::OnlyController => ("only-controller", "no other node has the controller role"),
+            Reason::Offline => ("offline", "partitions would go offline"),
             Reason::UnderMinimum => ("under-min-isr", "partitions would be under min.insync.replicas"),
             Reason::CatchingUp => (
                 "catching-up",
-                "partitions have a copy on another node that is still catching up",
+                "partitions have a replica on another broker that is still catching up",
             ),
-            Reason::Moving => ("moving", "partitions are being moved"),
+            Reason::Moving => ("moving", "partitions are being reassigned"),
             Reason::TooFewVoters => (
                 "too-few-voters",
-                "a quorum of fewer than three has no majority without it",
+                "a quorum of fewer than three voters has no majority without this node",
             ),
-            Reason::OnlyReplica => ("only-replica", "partitions have their only replica there"),
+            Reason::OnlyReplica => ("only-replica", "partitions have their only replica on this node"),
             Reason::NoSpareReplica => (
                 "no-spare-replica",
                 "partitions need all their replicas for min.insync.replicas",

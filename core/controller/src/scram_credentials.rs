@@ -58,20 +58,20 @@ pub enum ScramError {
     NoPassword,
     /// Keys that no password has, or both ways to say one.
     #[error(
-        "A stored key and a server key come together, as long as the mechanism's hash, and without a salted password"
+        "The stored key and server key must both have the length of the mechanism's hash, and exclude a salted password"
     )]
     Keys,
     /// Nothing to delete.
     #[error("Attempt to delete a user credential that does not exist")]
     NotFound,
     /// A name or a salt that nobody has.
-    #[error("A user's name and a salt have {NAME_BYTES_MAX} bytes at most")]
+    #[error("The username and the salt must not exceed {NAME_BYTES_MAX} bytes")]
     Long,
     /// More than one request may change.
-    #[error("Too many credentials, or too long names, for one request")]
+    #[error("Too many credentials or too many bytes of usernames in one request")]
     Limit,
     /// More than the cluster keeps.
-    #[error("Credentials take all the {HELD_BYTES_MAX} bytes they may: remove some")]
+    #[error("SCRAM credentials reached their limit of {HELD_BYTES_MAX} bytes; remove some")]
     Full,
 }
 

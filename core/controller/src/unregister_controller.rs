@@ -13,10 +13,12 @@ const NEEDS: i16 = 33;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UnregisterControllerError {
     /// It is the one that decides.
-    #[error("controller {0} is the active one: stop it first")]
+    #[error("controller {0} is the active controller; stop it first")]
     Active(BrokerId),
     /// The cluster's level has no record for this.
-    #[error("metadata.version {0} does not know this yet, it needs {NEEDS}")]
+    #[error(
+        "unregistering a controller requires metadata.version level {NEEDS}, but the cluster is at level {0}"
+    )]
     Level(i16),
     /// There is no such controller.
     #[error("controller {0} is not registered")]

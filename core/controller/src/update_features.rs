@@ -80,7 +80,7 @@ fn refused_kraft_version(update: &FeatureUpdate, now: i16, metadata_version: i16
         return Some("Can't downgrade the version of this feature.".to_owned());
     }
     (update.level > now && metadata_version < NEEDS)
-        .then(|| format!("{KRAFT_VERSION} needs {METADATA_VERSION} at level {NEEDS} or higher."))
+        .then(|| format!("{KRAFT_VERSION} requires {METADATA_VERSION} level {NEEDS} or higher."))
 }
 
 /// Decides on new levels. That of `kraft.version` is the quorum's own: it is judged here, and written there.
@@ -148,14 +148,14 @@ fn missing_dependency(update: &FeatureUpdate, level_after: &dyn Fn(&str) -> i16)
     let concerns = matches!(&*update.feature, ELR_VERSION | METADATA_VERSION);
     let lacks = level_after(ELR_VERSION) > 0 && level_after(METADATA_VERSION) < ELR_NEEDS;
     (concerns && lacks)
-        .then(|| format!("{ELR_VERSION} needs {METADATA_VERSION} at level {ELR_NEEDS} or higher."))
+        .then(|| format!("{ELR_VERSION} requires {METADATA_VERSION} level {ELR_NEEDS} or higher."))
 }
 
 impl Context<'_> {
     /// Why a feature cannot have a level, whatever becomes of the others.
     fn refused_level(&self, update: &FeatureUpdate, now: i16) -> Option<String> {
         if update.upgrade_type == UpgradeType::Unknown {
-            return Some("The upgrade type is none that is known.".to_owned());
+            return Some("Unknown upgrade type.".to_owned());
         }
         if update.level < 0 {
             return Some("A level cannot be less than 0.".to_owned());

@@ -31,7 +31,7 @@ impl Active {
         now_ms: i64,
     ) -> Result<Option<String>, Broken> {
         if self.decided.in_transaction() {
-            let abort = Replay::abort("the leader that began it is gone");
+            let abort = Replay::abort("controller failover");
             self.write(member, &[abort], now_ms)?;
         }
         if self.decided.image().features.metadata_version().is_some() {
@@ -43,8 +43,8 @@ impl Active {
                 let levels = default_levels(None, &ChosenLevels::new());
                 let records = levels.map(|levels| format_records(&levels)).unwrap_or_default();
                 let what = format!(
-                    "what a format leaves in {} is missing or was never written whole: the cluster begins with the newest \
-                     levels",
+                    "the bootstrap checkpoint in {} is missing or incomplete; starting the cluster with the latest \
+                     feature levels",
                     member.dir().display()
                 );
                 (records, Some(what))

@@ -16,11 +16,11 @@ pub enum Broken {
     #[error(transparent)]
     Bootstrap(#[from] OpenError),
     /// The log contradicts itself.
-    #[error("the metadata log contradicts itself near offset {0}: {1}; this is a bug, please report it")]
+    #[error("the metadata log is inconsistent near offset {0}: {1}; this is a bug, please report it")]
     Apply(Offset, ApplyError),
     /// Committed records are not there.
     #[error(
-        "the metadata log ends at offset {from} here, but is committed up to {end}; this is a bug, please report it"
+        "the metadata log ends at offset {from}, below its high watermark {end}; this is a bug, please report it"
     )]
     Gap {
         /// The end of what can be read.
@@ -50,7 +50,7 @@ pub enum Undecided {
     #[error(transparent)]
     Lacking(LogError),
     /// What was decided would have broken what must hold of partitions. Nothing happened.
-    #[error("a decision would lose records, and is not carried out; this is a bug, please report it: {0}")]
+    #[error("rejected a metadata change that would lose records; this is a bug, please report it: {0}")]
     Wrong(BrokenInvariant),
     /// This node must not go on.
     #[error(transparent)]

@@ -14,7 +14,7 @@ use controller::{
     fence_expired_brokers, remove_expired_tokens, unclean_elections,
 };
 use metadata::{Delta, Image, Replay};
-use model::{LeaderEpoch, Offset};
+use model::{BrokerId, LeaderEpoch, Offset};
 use quorum::raft::{Flight, Input, Node, Raft, Request, Response, Ticket};
 use quorum::{Change, Effect, LogError, Member, OpenedMember, SnapshotJob, Unchanged};
 
@@ -36,6 +36,8 @@ pub enum Happening {
     Resigned,
     /// So many partitions got leaders that may lack records that were acknowledged.
     Unclean(usize),
+    /// These brokers are being fenced because their sessions have expired.
+    Expired(Vec<BrokerId>),
     /// Something that people should know; the node goes on.
     Warning(String),
 }
@@ -144,6 +146,11 @@ impl QuorumController {
         self.flush(now_ms)
     }
 
+    /// `broker.session.timeout.ms`, as this controller applies it.
+    pub fn session_timeout_ms(&self) -> i64 {
+        self.upkeep.session_timeout_ms
+    }
+
     /// Makes durable what was decided since the last call, and tells the others of it: one sync for many decisions. Where
     /// one could not be written, others take over if they can: they may have room.
     pub fn flush(&mut self, now_ms: i64) -> Result<Vec<Happening>, Broken> {
@@ -153,7 +160,8 @@ impl QuorumController {
             self.take_effects(now_ms)?;
         }
         if std::mem::take(&mut self.has_lacked) && self.raft().can_be_replaced() {
-            let what = "the metadata log lacks room or descriptors here: another controller is to take over";
+            let what = "cannot write the metadata log (no disk space or file descriptors); resigning as the \
+                        active controller";
             self.happenings.push(Happening::Warning(what.to_owned()));
             self.effects.extend(self.member.step(now_ms, Input::Resign)?);
             self.take_effects(now_ms)?;
@@ -319,7 +327,7 @@ impl QuorumController {
             }
             // It is over already.
             Effect::Leads(_) => None,
-            Effect::Lacking(what) => Some(Happening::Warning(format!("{what}; tried again"))),
+            Effect::Lacking(what) => Some(Happening::Warning(format!("{what}; retrying"))),
             Effect::Lost => self.active.take().map(|_| Happening::Resigned),
         })
     }
@@ -390,9 +398,11 @@ impl QuorumController {
         }
         let balance_every_ms = self.upkeep.balance_every_ms.unwrap_or(i64::MAX);
         let is_balance_due = now_ms.saturating_sub(active.balanced_ms) >= balance_every_ms;
-        self.decide_alone(now_ms, |turn| {
+        let expired = self.decide_alone(now_ms, |turn| {
             fence_expired_brokers(&turn.context, turn.sessions, turn.now_ms)
         })?;
+        let expired = expired.filter(|brokers| !brokers.is_empty());
+        self.happenings.extend(expired.map(Happening::Expired));
         if !is_balance_due {
             return Ok(());
         }
@@ -473,7 +483,7 @@ mod tests {
         default_levels, format_records, heartbeat, register_broker,
     };
     use metadata::image::supported_features;
-    use model::{BrokerId, Uuid};
+    use model::Uuid;
     use quorum::raft::{Candidacy, LogPoint, RaftConfig, ReplicaKey, VoterNode, VoterSet};
     use quorum::{FirstVoters, OpenMember, QuorumConfig, Voter, write_first_snapshot};
     use storage::{Disk, Random, SimDisk, SimFaults};

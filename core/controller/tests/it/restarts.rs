@@ -179,7 +179,7 @@ fn a_format_is_finalised_when_all_read_it_and_taken_back_until_it_is_written() {
     assert!(
         set(&mut cluster, FORMAT, 0, down)
             .unwrap_err()
-            .contains("no way back")
+            .contains("cannot be downgraded")
     );
     assert!(set(&mut cluster, RECOVERED, 0, down).is_err());
 }
@@ -195,7 +195,7 @@ fn a_format_needs_controllers_that_register_and_is_never_the_default() {
     assert!(
         refused
             .unwrap_err()
-            .contains("needs metadata.version at level 15")
+            .contains("requires metadata.version level 15")
     );
     assert!(
         !default_levels(None, &ChosenLevels::new())

@@ -386,7 +386,7 @@ fn no_more_partitions_are_made_than_files_can_be_open_but_groups_get_theirs() {
     let results = create(&mut cluster, &[topic("a", 3, 1), topic("b", 3, 1)]);
     let refused = results.into_iter().nth(1).unwrap().unwrap_err();
     assert_eq!(refused.code(), ErrorCode::PolicyViolation);
-    assert!(refused.to_string().contains("limit of open files"), "{refused}");
+    assert!(refused.to_string().contains("open file limit"), "{refused}");
     let grown = grow(&mut cluster, "a", 6, None).unwrap_err();
     assert_eq!(grown.code(), ErrorCode::PolicyViolation);
     grow(&mut cluster, "a", 5, None).unwrap();

@@ -111,7 +111,7 @@ impl Node {
                     }
                 }
                 // Whether they do lack some is for the witness to say.
-                Happening::Unclean(_) => {}
+                Happening::Unclean(_) | Happening::Expired(_) => {}
                 Happening::Warning(what) => return Err(Halt(what)),
             }
         }
