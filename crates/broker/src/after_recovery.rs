@@ -1,4 +1,5 @@
-//! A broker's first start after its quorum was recovered (ADR 0058): its disks may be ahead of the metadata, for the end of the
+//! A broker's first start after its quorum was recovered (`docs/design/quorum.md`): its disks may
+//! be ahead of the metadata, for the end of the
 //! log that was lost may have made, moved and deleted partitions. Nothing is deleted on the word of such metadata, and nothing
 //! that is missing is taken for empty.
 

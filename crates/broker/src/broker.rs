@@ -698,7 +698,9 @@ fn log_addresses(config: &NodeConfig, listeners: &[Arc<ListenerInfo>]) {
             Some(told) => {
                 let port = if told.port == 0 { address.port() } else { told.port };
                 tracing::info!(
-                    "listener {name} is listening on {address}, advertised as {}:{port}", told.host);
+                    "listener {name} is listening on {address}, advertised as {}:{port}",
+                    told.host
+                );
             }
             None => tracing::info!("controller listener {name} is listening on {address}"),
         }

@@ -1,6 +1,6 @@
 //! What the services that the binary runs beside a node get of it: how to be its clients, and what only it knows of itself.
 //!
-//! The node knows nothing of them (ADR 0063).
+//! The node knows nothing of them (`docs/design/services.md`).
 
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};

@@ -182,7 +182,8 @@ fn is_fenced(node: &Node) -> Option<String> {
     let image = node.metadata.image();
     let broker = image.cluster.broker(node.config.node_id);
     let is_serving = broker.is_some_and(|broker| !broker.fenced);
-    (!is_serving).then(|| "fenced: the controller has not received a recent heartbeat from this broker".to_owned())
+    (!is_serving)
+        .then(|| "fenced: the controller has not received a recent heartbeat from this broker".to_owned())
 }
 
 /// What the quorum lacks, if it does.

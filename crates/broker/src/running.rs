@@ -375,12 +375,12 @@ mod tests {
             (
                 "listeners",
                 "PLAINTEXT://127.0.0.1:1",
-                "cannot be changed while a node runs",
+                "cannot be changed dynamically",
             ),
             (
                 "listener.security.protocol.map",
                 "PLAINTEXT:SSL",
-                "cannot be changed while a node runs",
+                "cannot be changed dynamically",
             ),
             (
                 "listener.name.plaintext.num.network.threads",
@@ -393,11 +393,11 @@ mod tests {
             ("log.cleaner.dedupe.buffer.size", "1048577", "taken"),
             ("cordoned.log.dirs", "/b", "taken"),
             ("cordoned.log.dirs", "*", "taken"),
-            ("cordoned.log.dirs", "/c", "each must be one of log.dirs"),
+            ("cordoned.log.dirs", "/c", "each entry must be one of log.dirs"),
             (
                 "max.connections.per.ip.overrides",
                 "here",
-                "each must be address:number",
+                "each entry must be address:count",
             ),
             // Others say so.
             ("log.retention.ms", "soon", "taken"),

@@ -314,6 +314,7 @@ fn log_to_stderr() {
         .with_writer(std::io::stderr)
         .with_ansi(std::io::stderr().is_terminal())
         .without_time()
+        .fmt_fields(crate::log_fields::TextFields)
         .try_init();
 }
 

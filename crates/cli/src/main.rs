@@ -11,6 +11,7 @@ mod commands;
 mod exit;
 mod failure;
 mod log_dump;
+mod log_fields;
 mod log_json;
 mod log_levels;
 mod log_line;

@@ -1,4 +1,4 @@
-//! The audit log: who did what to which resource, allowed or refused, a line of JSON each (ADR 0048).
+//! The audit log: who did what to which resource, allowed or refused, a line of JSON each (`docs/design/security.md`).
 //!
 //! Nobody waits for it. Lines go through a bounded queue to a thread of their own; what finds no room there, or on the disk,
 //! is counted, and the log says how much it lacks. What anybody can cause has half of the queue, and a ration of the

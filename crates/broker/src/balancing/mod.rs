@@ -1,5 +1,5 @@
-//! The balancer's thread (ADR 0056): on one broker of the cluster it asks `core/balancer` what is to move, and has that
-//! done by the requests that an operator would send.
+//! The balancer's thread (`docs/design/operations.md`): on one broker of the cluster it asks `core/balancer` what is
+//! to move, and has that done by the requests that an operator would send.
 //!
 //! All that has to last is in the metadata. What the thread remembers saves time, and any broker can begin without it.
 

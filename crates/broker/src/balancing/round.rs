@@ -437,7 +437,10 @@ impl Rounds {
             }
             Some((since, _, how)) => {
                 let left = Duration::from_millis(settings.delay_ms).saturating_sub(since.elapsed());
-                format!("starts in {} s if the cluster stays stable: {how}", left.as_secs())
+                format!(
+                    "starts in {} s if the cluster stays stable: {how}",
+                    left.as_secs()
+                )
             }
             None => "has nothing to do".to_owned(),
         });

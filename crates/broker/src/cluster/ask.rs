@@ -19,13 +19,13 @@ use crate::peers::{Address, Lane};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Unanswered {
     /// Nobody leads the quorum, as far as this node knows.
-    #[error("no controller is known")]
+    #[error("no active controller is known")]
     NoController,
     /// No such broker serves, as far as this node knows.
-    #[error("broker {0} does not serve")]
+    #[error("broker {0} is offline")]
     NoBroker(BrokerId),
     /// It did not answer.
-    #[error("there was no answer: {0}")]
+    #[error("request failed: {0}")]
     Failed(String),
 }
 
@@ -54,7 +54,7 @@ where
     tokio::select! {
         biased;
         answer = ask_there(node, &address, Lane::Control, timeout, build) => answer,
-        true = replaced => Err(Unanswered::Failed("another controller leads by now".to_owned())),
+        true = replaced => Err(Unanswered::Failed("the active controller changed".to_owned())),
     }
 }
 
@@ -157,9 +157,7 @@ pub(super) async fn answer_here<H: Handler>(
             Reply::Later { mut answer, .. } => poll_fn(|context| answer.poll(context)).await,
             Reply::Blocking(work) => work(),
             Reply::None => {
-                return Err(Unanswered::Failed(
-                    "there is no answer to this request".to_owned(),
-                ));
+                return Err(Unanswered::Failed("the request produced no response".to_owned()));
             }
             Reply::Close(reason) => return Err(Unanswered::Failed(reason.to_owned())),
         }

@@ -52,7 +52,7 @@ pub(crate) async fn create(
     let answer = ask(node, client, request).await;
     let Ok(response) = answer.inspect_err(|error| {
         if let Some(left_out) = REFUSALS.permit() {
-            tracing::warn!(left_out, "topics not made on demand: {error}");
+            tracing::warn!(left_out, "topic auto-creation failed: {error}");
         }
     }) else {
         return Vec::new();
@@ -62,7 +62,7 @@ pub(crate) async fn create(
         let error = ErrorCode::from_code(topic.error_code).unwrap_or(ErrorCode::UnknownServerError);
         match error {
             ErrorCode::None => {
-                tracing::info!(topic = &*topic.name, id = %topic.topic_id, "topic made on demand")
+                tracing::info!(topic = &*topic.name, id = %topic.topic_id, "topic auto-created")
             }
             ErrorCode::TopicAlreadyExists => {}
             error => {
@@ -75,7 +75,7 @@ pub(crate) async fn create(
                 };
                 if let Some(left_out) = REFUSALS.permit() {
                     let (topic, reason) = (&*refused.name, &refused.reason);
-                    tracing::warn!(topic, left_out, "topic not made on demand: {reason}");
+                    tracing::warn!(topic, left_out, "topic auto-creation failed: {reason}");
                 }
                 not_made.push(refused);
             }
@@ -115,7 +115,11 @@ async fn ask(
         return answer.await;
     }
     let answer = timeout(PATIENCE, answer).await;
-    answer.unwrap_or_else(|_| Err(Unanswered::Failed("the controller took too long".to_owned())))
+    answer.unwrap_or_else(|_| {
+        Err(Unanswered::Failed(
+            "the request to the controller timed out".to_owned(),
+        ))
+    })
 }
 
 /// A topic that was asked for and not made.
@@ -128,7 +132,7 @@ pub(crate) struct NotMade {
 /// Why a topic was not made, and what to set so that it can be, for whoever asked for it.
 pub(crate) fn refusal(not_made: &[NotMade], name: &str) -> Option<String> {
     let refused = not_made.iter().find(|refused| *refused.name == *name)?;
-    Some(format!("topic {name} cannot be made: {}", refused.reason))
+    Some(format!("cannot create topic {name}: {}", refused.reason))
 }
 
 /// What to set so that a topic can be made the next time, where a key decides.
@@ -141,10 +145,10 @@ fn remedy(name: &str, error: ErrorCode) -> String {
     };
     match error {
         ErrorCode::InvalidReplicationFactor => {
-            format!(" Set {key}, which asks for that many, to the number of brokers at most, and restart.")
+            format!(" Set {key} to at most the number of brokers, and restart.")
         }
         ErrorCode::TopicAuthorizationFailed if model::is_internal(name) => {
-            " Name the brokers in super.users of the controllers.".to_owned()
+            " Add the brokers' principals to super.users on the controllers.".to_owned()
         }
         _ => String::new(),
     }

@@ -87,8 +87,8 @@ async fn obstacles(node: &Arc<Node>, id: BrokerId) -> Result<Vec<RestartObstacle
         let answer = ask_controller::<DescribeQuorum>(node, QUESTION, |_| request).await;
         let response = answer.map_err(|error| error.to_string())?;
         if response.restart_patience_ms < 0 {
-            let why = "the controller does not say: it leads no more, runs an earlier version, or does not let this node \
-                       describe the cluster";
+            let why = "the controller cannot check restarts: it is no longer active, runs an older version, or \
+                       does not authorize this node to Describe the cluster";
             return Err(why.to_owned());
         }
         if ago_ms >= response.restart_patience_ms {

@@ -1,5 +1,5 @@
 //! What the controller is told of log directories beyond what a heartbeat says: that one is back, and which replicas have
-//! less than they had (ADR 0055).
+//! less than they had (`docs/design/operations.md`).
 //!
 //! Both go in a registration of the same process, which keeps its epoch with our controllers and with Apache Kafka's. What is
 //! sent follows from how the metadata differs from the directories, so a request that is lost or late is made up for.
@@ -89,7 +89,7 @@ fn tell_failure(failure: &str) {
     if let Some(left_out) = FAILURES.permit() {
         tracing::warn!(
             left_out,
-            "the controller does not know yet what has become of a log directory: {failure}"
+            "cannot report a log directory change to the controller: {failure}; retrying"
         );
     }
 }

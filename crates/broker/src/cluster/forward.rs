@@ -134,7 +134,7 @@ fn frame<M: Message>(context: &RequestContext, key: ApiKey, request: &M) -> Resu
 async fn travel(node: &Arc<Node>, connection: &Arc<ConnectionInfo>, frame: Bytes) -> Travelled {
     let deadline = Instant::now() + PATIENCE;
     if frame.len().saturating_add(ENVELOPE_BYTES) > node.config.network.socket_request_max_bytes {
-        return Travelled::Lost("a request that is too large to be passed on to the controller");
+        return Travelled::Lost("request too large to forward to the controller");
     }
     while Instant::now() < deadline {
         // It may have come here meanwhile.
@@ -150,7 +150,7 @@ async fn travel(node: &Arc<Node>, connection: &Arc<ConnectionInfo>, frame: Bytes
         }
         sleep(BACK_OFF).await;
     }
-    Travelled::Lost("a request that no controller has answered")
+    Travelled::Lost("no controller responded to a forwarded request")
 }
 
 /// One attempt; `None` where there may be a better one.
@@ -172,9 +172,7 @@ async fn envelope(node: &Arc<Node>, connection: &ConnectionInfo, frame: Bytes) -
         return None;
     }
     let Some(data) = response.response_data.filter(|_| response.error_code == 0) else {
-        return Some(Travelled::Lost(
-            "a request that the controller does not take from a broker",
-        ));
+        return Some(Travelled::Lost("the controller rejected a forwarded request"));
     };
     let has_acted = node.metadata.has_all_before(Offset(response.committed_end));
     // Late is better than never: the client asks again.

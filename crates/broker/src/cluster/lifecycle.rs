@@ -49,24 +49,26 @@ pub(crate) const QUESTION: Duration = Duration::from_secs(4);
 #[derive(Debug, thiserror::Error)]
 pub enum CannotJoin {
     /// The controller does not take it.
-    #[error("this node cannot join its cluster: the controller refuses its registration with {}{}", .0.name(), remedy(.0))]
+    #[error("the controller rejected the broker registration: {}{}", .0.name(), remedy(.0))]
     Refused(ErrorCode),
     /// No controller has answered, or all have put it off.
     #[error(
-        "this node could not register with its cluster within initial.broker.registration.timeout.ms={0}: the lines \
-         before say why"
+        "broker registration timed out after {0} ms (initial.broker.registration.timeout.ms); see the earlier \
+         log messages for the cause"
     )]
     TimedOut(i64),
 }
 
 fn remedy(error: &ErrorCode) -> &'static str {
     match error {
-        ErrorCode::InconsistentClusterId => "; it was formatted for another cluster: check log.dirs",
+        ErrorCode::InconsistentClusterId => {
+            "; this node was formatted with another cluster id: check log.dirs"
+        }
         ErrorCode::UnsupportedVersion => {
-            "; the cluster uses features that this version does not have: start a newer one"
+            "; the cluster uses feature levels that this version does not support: upgrade this node"
         }
         ErrorCode::InvalidRegistration => {
-            "; another broker has one of its directories, or its listeners cannot be reached: check log.dirs and \
+            "; another broker registered one of its directory ids, or its listeners are invalid: check log.dirs and \
              advertised.listeners"
         }
         _ => "",
@@ -127,11 +129,11 @@ fn tell_who_is_missing(node: &Node) {
     match standing.leader {
         Some(leader) => tracing::info!("catching up with the metadata log of node {}", leader.id),
         None if node.config.quorum.zookeeper.is_some() => tracing::warn!(
-            "waiting for ZooKeeper to name a controller (epoch {}), and for that to answer",
+            "waiting for a controller to be elected in ZooKeeper and to respond (epoch {})",
             standing.epoch
         ),
         None => tracing::warn!(
-            "waiting for a majority of the quorum (epoch {}): are its other controllers running, and can they be reached?",
+            "waiting for a quorum leader (epoch {}); check that a majority of the voters is running and reachable",
             standing.epoch
         ),
     }
@@ -182,16 +184,19 @@ fn tell_refusal(error: Option<ErrorCode>) {
     match error {
         Some(ErrorCode::DuplicateBrokerRegistration) => tracing::info!(
             left_out,
-            "the session of this node's last process, or of brokers that ended with it, has not run out yet: registering \
-             again until it has"
+            "broker registration delayed: the previous session of this broker, or of a broker that stopped with \
+             it, has not expired yet (broker.session.timeout.ms); retrying"
         ),
-        error => tracing::warn!(left_out, "the registration is put off: {error:?}"),
+        error => {
+            let error = error.map_or("unknown error code", |it| it.name());
+            tracing::warn!(left_out, "broker registration failed: {error}; retrying");
+        }
     }
 }
 
 fn tell_unanswered(error: &Unanswered) {
     if let Some(left_out) = REFUSALS.permit() {
-        tracing::warn!(left_out, "{error}; asking again");
+        tracing::warn!(left_out, "request to the controller failed: {error}; retrying");
     }
 }
 
@@ -315,8 +320,8 @@ impl Beating {
             if self.is_replaced() {
                 let id = self.node.config.node_id;
                 self.node.halt.call(format!(
-                    "another process has registered as broker {id}: start this one again if there is none any more; else \
-                     give each a node.id and log.dirs of its own, also where one was copied from the other"
+                    "another process registered as broker {id}; if it has stopped, restart this node, otherwise \
+                     give each node its own node.id and log.dirs (not a clone of the other's)"
                 ));
                 return;
             }
@@ -331,7 +336,7 @@ impl Beating {
                 }
                 let since = *leaves_since.get_or_insert_with(Instant::now);
                 if since.elapsed() > LEAVE || (since.elapsed().min(heard_at.elapsed()) > LEAVE_ALONE) {
-                    tracing::warn!("no controller took over what this broker leads; it stops all the same");
+                    tracing::warn!("controlled shutdown timed out; stopping without moving leadership");
                     return;
                 }
             }
@@ -435,7 +440,7 @@ impl Beating {
         match ErrorCode::from_code(response.error_code) {
             Some(ErrorCode::None) => Ok(response),
             Some(ErrorCode::StaleBrokerEpoch) => Err(
-                "this broker is not registered any more, and leads nothing until it is started again"
+                "STALE_BROKER_EPOCH: this broker is no longer registered and leads no partitions; restart it"
                     .to_owned(),
             ),
             Some(error) => Err(error.name().to_owned()),
@@ -452,7 +457,7 @@ impl Beating {
         {
             tracing::warn!(
                 left_out,
-                "the controller does not know yet where replicas lie: {failure}"
+                "AssignReplicasToDirs request failed: {failure}; retrying"
             );
         }
     }

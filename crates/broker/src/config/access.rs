@@ -24,7 +24,8 @@ impl AuthorizerConfig {
         const KEY: &str = "authorizer.class.name";
         let class = reader.text(KEY).filter(|class| !class.trim().is_empty())?;
         if class.trim() != STANDARD_AUTHORIZER {
-            let expected = format!("it must be {STANDARD_AUTHORIZER} or empty; custom Java classes are not supported");
+            let expected =
+                format!("it must be {STANDARD_AUTHORIZER} or empty; custom Java classes are not supported");
             reader.wrong(KEY, &class, expected);
         }
         // A comma is part of the names that certificates give.
@@ -32,7 +33,8 @@ impl AuthorizerConfig {
         let named = text.split(';').map(str::trim).filter(|name| !name.is_empty());
         let super_users: BTreeSet<String> = named.map(str::to_owned).collect();
         if super_users.iter().any(|name| !name.contains(':')) {
-            let expected = "it must be a semicolon-separated list of principals, such as User:admin;User:node";
+            let expected =
+                "it must be a semicolon-separated list of principals, such as User:admin;User:node";
             reader.wrong("super.users", &text, expected);
         }
         Some(AuthorizerConfig {

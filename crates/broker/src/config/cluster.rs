@@ -163,8 +163,10 @@ fn voters(reader: &Reader<'_>, node_id: BrokerId, roles: Roles, asks_nobody: boo
         Roles::Broker if is_named => reader.wrong(
             VOTERS,
             &all,
-            format!("node {node_id} is only a broker; remove it from the voters, or add `controller` to \
-                 process.roles"),
+            format!(
+                "node {node_id} is only a broker; remove it from the voters, or add `controller` to \
+                 process.roles"
+            ),
         ),
         Roles::Broker if voters.is_empty() && asks_nobody => reader.missing(
             BOOTSTRAP_SERVERS,
@@ -299,8 +301,7 @@ fn selector(reader: &Reader<'_>) -> ReplicaSelector {
         None | Some("org.apache.kafka.common.replica.LeaderSelector") => ReplicaSelector::Leader,
         Some(RACK_AWARE) => ReplicaSelector::RackAware,
         Some(other) => {
-            let expected =
-                format!("it must be {RACK_AWARE} or unset; custom Java classes are not supported");
+            let expected = format!("it must be {RACK_AWARE} or unset; custom Java classes are not supported");
             reader.wrong(KEY, other, expected);
             ReplicaSelector::Leader
         }

@@ -135,8 +135,7 @@ impl Environment {
         let allows_plaintext =
             |value: &String| matches!(&*value.trim().to_lowercase(), "" | "yes" | "true" | "1");
         if !self.0.get(ALLOW_PLAINTEXT).is_none_or(allows_plaintext) {
-            let why =
-                "this value requires TLS or SASL on every client listener, and is enforced only on a \
+            let why = "this value requires TLS or SASL on every client listener, and is enforced only on a \
                  node without a configuration file";
             found.push((ALLOW_PLAINTEXT, why.to_owned()));
         }
@@ -205,8 +204,12 @@ fn ignored(variable: &str, key: &str, config: Option<&NodeConfig>) -> Option<Str
         ));
     }
     let listeners = config.map_or(&[][..], |config| config.listeners.as_slice());
-    let why = unread(key, listeners)
-        .or_else(|| Some(format!("listener {} does not exist", absent_listener(key, config?)?)))?;
+    let why = unread(key, listeners).or_else(|| {
+        Some(format!(
+            "listener {} does not exist",
+            absent_listener(key, config?)?
+        ))
+    })?;
     Some(format!(
         "it sets {key} (`__` stands for an underscore, `___` for a dash): {why}"
     ))

@@ -301,7 +301,10 @@ mod tests {
         let kind = rustix::fs::FileType::Fifo;
         rustix::fs::mknodat(rustix::fs::CWD, &pipe, kind, 0o600.into(), 0).unwrap();
         let refused = Given::in_file(&pipe).unwrap_err().to_string();
-        assert!(refused.ends_with("it is a named pipe; specify a regular file"), "{refused}");
+        assert!(
+            refused.ends_with("it is a named pipe; specify a regular file"),
+            "{refused}"
+        );
     }
 
     #[test]
@@ -352,7 +355,12 @@ mod tests {
         let (_file, utf16) = file(b"\xff\xfea\0=");
         assert!(utf16.unwrap_err().to_string().ends_with("save it as UTF-8"));
         let (_file, escape) = file(b"a=1\nlog.dir=C:\\users");
-        assert!(escape.unwrap_err().to_string().contains("line 2: \\u must be followed"));
+        assert!(
+            escape
+                .unwrap_err()
+                .to_string()
+                .contains("line 2: \\u must be followed")
+        );
         let endless = Given::in_file(Path::new("/dev/zero")).unwrap_err();
         assert!(endless.to_string().ends_with("larger than 16 MiB"), "{endless}");
         for path in ["/no/such.properties", "/tmp"] {

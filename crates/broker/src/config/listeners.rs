@@ -200,9 +200,8 @@ fn fit_the_roles(texts: &Texts, bound: &[Listener], mistakes: &Mistakes) -> bool
     if texts.roles.is_controller() {
         let is_bound = |name: &&String| of(ListenerUse::Controller).any(|bound| bound == **name);
         if let Some(name) = texts.controller_names.iter().find(|name| !is_bound(name)) {
-            let expected = format!(
-                "it must include the listener in controller.listener.names, such as {name}://:9093"
-            );
+            let expected =
+                format!("it must include the listener in controller.listener.names, such as {name}://:9093");
             wrong("listeners", &all, expected);
         }
     } else if let Some(name) = of(ListenerUse::Controller).next() {
@@ -314,7 +313,8 @@ fn read_advertised(
             endpoint.host = host_name();
             endpoints.push(endpoint);
         } else if endpoint.takes_every_address() {
-            let expected = "clients cannot connect to a wildcard address; use a routable host name or IP address";
+            let expected =
+                "clients cannot connect to a wildcard address; use a routable host name or IP address";
             mistakes.add(invalid(ADVERTISED, text, expected));
         } else {
             endpoints.push(endpoint);

@@ -461,7 +461,8 @@ fn refuse_what_is_not_enforced(reader: &Reader<'_>) {
     for name in NOT_ENFORCED {
         let text = reader.properties.get(name);
         if let Some(text) = text.filter(|text| !text.trim().is_empty()) {
-            let what = "it must not be set: this plugin is not supported, so its checks would not be enforced";
+            let what =
+                "it must not be set: this plugin is not supported, so its checks would not be enforced";
             reader.wrong(name, text, what);
         }
     }
@@ -480,7 +481,10 @@ fn node_id(reader: &Reader<'_>) -> BrokerId {
         }
         (Some(id), _) | (None, Some(id)) => id,
         (None, None) => {
-            reader.missing("node.id", "it must be an integer that is unique in the cluster, such as 1");
+            reader.missing(
+                "node.id",
+                "it must be an integer that is unique in the cluster, such as 1",
+            );
             0
         }
     };

@@ -136,8 +136,7 @@ impl Given {
         } else {
             let for_everyone = self.get("allow.everyone.if.no.acl.found");
             if for_everyone.is_some_and(|text| text.eq_ignore_ascii_case("true")) {
-                let advice =
-                    "every principal has full access to resources without ACLs, including the cluster; \
+                let advice = "every principal has full access to resources without ACLs, including the cluster; \
                      set it to false";
                 found.push(("allow.everyone.if.no.acl.found is true", advice));
             }

@@ -235,12 +235,16 @@ fn doubtful(node: &NodeConfig) -> Vec<String> {
     // ZooKeeper does not say how many brokers there will be.
     const REPLICAS: &str = "offsets.topic.replication.factor";
     if node.quorum.zookeeper.is_some() && !node.properties.contains_key(REPLICAS) {
-        doubtful.push(format!("{REPLICAS} defaults to 3: consumer groups are unavailable until 3 brokers \
-             are running; set it to 1 for a single broker"));
+        doubtful.push(format!(
+            "{REPLICAS} defaults to 3: consumer groups are unavailable until 3 brokers \
+             are running; set it to 1 for a single broker"
+        ));
     }
     for name in node.properties.keys() {
         if let Some(listener) = absent_listener(name, node) {
-            doubtful.push(format!("{name} has no effect: listener {listener} does not exist"));
+            doubtful.push(format!(
+                "{name} has no effect: listener {listener} does not exist"
+            ));
         }
     }
     doubtful
@@ -285,7 +289,10 @@ const RETIRED: [(&str, &str); 13] = [
         "inter.broker.protocol.version",
         "it was replaced by the cluster's metadata.version",
     ),
-    ("log.message.format.version", "only one record format is supported"),
+    (
+        "log.message.format.version",
+        "only one record format is supported",
+    ),
     (
         "log.message.timestamp.difference.max.ms",
         "see log.message.timestamp.before.max.ms and log.message.timestamp.after.max.ms",
@@ -293,7 +300,10 @@ const RETIRED: [(&str, &str); 13] = [
     ("broker.id.generation.enable", "node.id must be set"),
     ("reserved.broker.max.id", "node.id must be set"),
     ("delegation.token.master.key", "see delegation.token.secret.key"),
-    ("password.encoder.", "it applied only to passwords stored in ZooKeeper"),
+    (
+        "password.encoder.",
+        "it applied only to passwords stored in ZooKeeper",
+    ),
 ];
 
 /// What became of a key that Apache Kafka had once.

@@ -128,7 +128,8 @@ impl SaslConfig {
         }
         for name in names {
             if jaas::module_of(name).is_none() {
-                let expected = "the mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI";
+                let expected =
+                    "the mechanism must be PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI";
                 reader.wrong(key, name, expected);
             } else if mechanisms.iter().all(|other| other.name != name) {
                 mechanisms.push(self.mechanism(reader, listener, name));

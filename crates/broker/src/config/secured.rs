@@ -66,8 +66,7 @@ impl SecuredConfig {
             let name = &listener.endpoint.name;
             let has = |key| self.has(name, key);
             if listener.protocol.has_tls() && !has("ssl.keystore.location") && !has("ssl.keystore.key") {
-                let expected =
-                    format!("listener {name} uses TLS and needs a private key and certificate");
+                let expected = format!("listener {name} uses TLS and needs a private key and certificate");
                 reader.mistakes.add(ConfigError::Missing {
                     key: "ssl.keystore.location",
                     expected,

@@ -60,8 +60,7 @@ pub(super) fn unread(name: &str, listeners: &[Listener]) -> Option<String> {
         return has_capitals.then(|| "the listener name in a key prefix must be lower case".to_owned());
     }
     if keys::is_store(key) {
-        let text =
-            "librdkafka's keystore and truststore keys are not supported on a node; use ssl.keystore.* \
+        let text = "librdkafka's keystore and truststore keys are not supported on a node; use ssl.keystore.* \
              and ssl.truststore.*";
         return Some(text.to_owned());
     }
@@ -96,7 +95,8 @@ pub(crate) fn check_dynamic_key(name: &str, listeners: &[Listener]) -> Result<()
     let why = match security_key(name, listeners) {
         // Without the prefix the controller refuses it, in Kafka's words.
         Some((Some(_), key)) if is_static(key) => Some(
-            "it cannot be changed dynamically; set it in the configuration file and restart the node".to_owned(),
+            "it cannot be changed dynamically; set it in the configuration file and restart the node"
+                .to_owned(),
         ),
         _ => unread(name, listeners),
     };

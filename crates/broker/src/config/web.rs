@@ -1,5 +1,5 @@
 //! The console, the schema registry and the REST proxy of a node: where they are served, and as whom their callers reach
-//! the cluster. The binary serves them (ADR 0063); here is what must be refused before anything starts.
+//! the cluster. The binary serves them (`docs/design/services.md`); here is what must be refused before anything starts.
 
 use std::fmt;
 
@@ -127,9 +127,9 @@ impl NodeConfig {
                 && wanted.is_some_and(|it| it.trim().eq_ignore_ascii_case("required"))
         };
         let chosen = match &self.web.through {
-            Some(name) => all().find(|it| it.endpoint.name == *name).ok_or_else(|| {
-                format!("{THROUGH} is {name}, which is not a client listener of this node")
-            })?,
+            Some(name) => all()
+                .find(|it| it.endpoint.name == *name)
+                .ok_or_else(|| format!("{THROUGH} is {name}, which is not a client listener of this node"))?,
             // Where one wants a certificate, an open one beside it is hardly meant for everybody.
             None => all()
                 .find(|it| it.protocol.has_sasl())

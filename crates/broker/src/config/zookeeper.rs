@@ -56,7 +56,11 @@ pub(super) fn read(reader: &Reader<'_>) -> Option<Settings> {
     }
     let login = login(reader);
     if reader.flag(SET_ACL) && login.is_none() {
-        reader.wrong(SET_ACL, "true", format!("ZooKeeper ACLs require credentials; set {JAAS}"));
+        reader.wrong(
+            SET_ACL,
+            "true",
+            format!("ZooKeeper ACLs require credentials; set {JAAS}"),
+        );
     }
     let session_timeout = Duration::from_millis(reader.number("zookeeper.session.timeout.ms"));
     let connection_timeout = reader.integer("zookeeper.connection.timeout.ms");
@@ -167,7 +171,10 @@ mod tests {
                 ("listeners", "SASL_PLAINTEXT://:9092"),
                 "controller listener is required",
             ),
-            (("zookeeper.ssl.client.enable", "true"), "TLS to ZooKeeper is not supported"),
+            (
+                ("zookeeper.ssl.client.enable", "true"),
+                "TLS to ZooKeeper is not supported",
+            ),
             (("zookeeper.set.acl", "true"), "ACLs require credentials"),
             (
                 ("zookeeper.sasl.jaas.config", "a.Krb5LoginModule required;"),

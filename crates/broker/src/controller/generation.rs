@@ -1,4 +1,4 @@
-//! The fence around a recovered quorum (ADR 0058).
+//! The fence around a recovered quorum (`docs/design/quorum.md`).
 //!
 //! Every request of the quorum names its cluster, and one of another cluster is refused before it can change anything: by
 //! every version, and by Apache Kafka. So the nodes of a recovered quorum name their generation there too. Who hears of a later
@@ -108,8 +108,8 @@ impl Generations {
                 if let Some(left_out) = OTHERS.permit() {
                     tracing::warn!(
                         left_out,
-                        "a node that is not of this recovered quorum is refused: a new one joins by itself, any other by \
-                         `gracchus quorum recover --join` (docs/operations/lost-majority.md)"
+                        "rejected a node from before the quorum recovery; a new node joins automatically, an existing \
+                         one with `gracchus quorum recover --join` (docs/operations/lost-majority.md)"
                     );
                 }
             }
@@ -137,8 +137,8 @@ impl Generations {
 /// What a node is told that has a metadata log from before a recovery.
 pub(super) fn superseded(by: &Generation) -> String {
     format!(
-        "the quorum of this cluster was recovered without this node (recovery {}, at node {}), and its metadata log must not \
-         be used any more. To have it join with its partitions, run `gracchus quorum recover --config FILE --join {by}`",
+        "the quorum was recovered without this node (recovery {}, on node {}), so its metadata log is obsolete; \
+         to rejoin and keep its partitions, run `gracchus quorum recover --config FILE --join {by}`",
         by.number, by.voter.id
     )
 }
@@ -187,7 +187,7 @@ impl Fence {
         if let Err(error) = Marks::adopt(&*self.disk, &self.log_dir, &later) {
             return self.halt.call(error.to_string());
         }
-        tracing::info!("the quorum of this cluster was recovered: this new node joins {later}");
+        tracing::info!("the cluster's quorum was recovered; this new node joins {later}");
         *state.lock() = State {
             own: Some(later),
             later: None,

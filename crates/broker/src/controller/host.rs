@@ -14,7 +14,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
 use controller::{BrokerSessions, Context, Decision, Entropy};
-use model::Offset;
+use model::{BrokerId, Offset};
 use quorum::raft::{Flight, Input, Request, Response, Ticket, VoterSet};
 use quorum::{Change, LogError, Petition, Seat, SnapshotJob};
 use quorum_controller::{Broken, Committed, Happening, QuorumController, Turn, Undecided};
@@ -52,13 +52,13 @@ pub(crate) enum ControllerError {
     #[error("the controller has stopped")]
     Stopped,
     /// Its time was over before its turn came, or too many wait: nothing was done.
-    #[error("the controller did not get to it in time")]
+    #[error("the request timed out in the controller's queue")]
     TimedOut,
     /// What was decided would have broken what must hold of partitions: nothing was done.
-    #[error("the decision would lose records; this is a bug, please report it")]
+    #[error("the metadata change would lose records; this is a bug, please report it")]
     Broken,
     /// The disk of the metadata log is full, or the process has no descriptor left: nothing was done.
-    #[error("the metadata log lacks room or descriptors")]
+    #[error("cannot write the metadata log: no disk space or file descriptors")]
     Full,
 }
 
@@ -439,7 +439,7 @@ impl Running {
                     && !self.loader.is_installed()
                     && self.node.make_room();
                 if let Some(left_out) = self.refusals.permit().filter(|_| !has_room) {
-                    tracing::warn!(left_out, "{lacking}; the command is refused");
+                    tracing::warn!(left_out, "{lacking}; rejecting the request");
                 }
                 (ControllerError::Full, Ok(()))
             }
@@ -470,9 +470,9 @@ impl Running {
     fn carry_out(&mut self, mut happened: Result<Vec<Happening>, Broken>) -> Result<(), Broken> {
         while let Err(broken) = &happened {
             let remedy = match broken.shortage() {
-                Some(Shortage::Descriptors) => "raise the limit of open files",
+                Some(Shortage::Descriptors) => "raise the open file limit (ulimit -n)",
                 Some(Shortage::Space | Shortage::Memory | Shortage::Threads) => {
-                    "this controller waits until there is room"
+                    "the controller is blocked until disk space or memory is freed"
                 }
                 None => break,
             };
@@ -499,26 +499,48 @@ impl Running {
             }
             Happening::Committed(committed) => self.release(Some(committed)),
             Happening::Begun(epoch) => {
-                tracing::info!("this node is the active controller, in epoch {epoch}");
+                tracing::info!(
+                    event = "controller_activated",
+                    epoch = epoch.0,
+                    "this node is the active controller (epoch {epoch})"
+                );
                 self.tell_standing();
             }
             Happening::Resigned => {
-                tracing::info!("this node is not the active controller any more");
+                tracing::info!(
+                    event = "controller_resigned",
+                    "this node is no longer the active controller"
+                );
                 self.refuse_held(ControllerError::NotController);
                 self.tell_standing();
             }
             Happening::Unclean(partitions) => {
                 Metrics::add(&self.metrics.unclean_elections, partitions as u64);
                 tracing::warn!(
+                    event = "unclean_elections",
                     partitions,
-                    "leaders were elected that may lack records that were acknowledged"
+                    "unclean leader election for {}; acknowledged records may be lost",
+                    model::counted(partitions, "partition")
                 );
             }
+            Happening::Expired(brokers) => self.log_expired(&brokers),
             Happening::Warning(what) => {
                 if let Some(left_out) = self.refusals.permit() {
                     tracing::warn!(left_out, "{what}");
                 }
             }
+        }
+    }
+
+    fn log_expired(&self, brokers: &[BrokerId]) {
+        let timeout_ms = self.node.session_timeout_ms();
+        for BrokerId(broker) in brokers {
+            tracing::warn!(
+                event = "broker_session_expired",
+                broker,
+                timeout_ms,
+                "fencing broker {broker}: no heartbeat for {timeout_ms} ms (broker.session.timeout.ms)"
+            );
         }
     }
 
@@ -549,7 +571,7 @@ impl Running {
             Ok(None) => {}
             Err(error) if LogError::shortage(&error).is_some() => {
                 if let Some(left_out) = self.refusals.permit() {
-                    tracing::warn!(left_out, "{error}; tried again later");
+                    tracing::warn!(left_out, "{error}; will retry");
                 }
             }
             Err(error) => return Err(error.into()),
@@ -561,6 +583,7 @@ impl Running {
         let now = Standing::of(&self.node);
         self.standing.send_if_modified(|told| {
             let has_changed = *told != now;
+            now.log_election(told);
             *told = now;
             has_changed
         });
@@ -574,7 +597,7 @@ impl Running {
         let closed = self.node.close(quorum_ms()).map_err(Broken::from);
         match resigned.and(closed) {
             Err(broken) if broken.shortage().is_none() => self.halt.call(broken.to_string()),
-            Err(broken) => tracing::warn!("{broken}; the next start repairs the metadata log"),
+            Err(broken) => tracing::warn!("{broken}; the metadata log will be recovered at the next start"),
             Ok(()) => {}
         }
         drop(self.dir);

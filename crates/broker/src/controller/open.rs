@@ -60,7 +60,8 @@ pub enum OpenControllerError {
     Quorum(#[from] quorum::OpenError),
     /// Begun anew, it would know none of the topics whose partitions are there.
     #[error(
-        "{} is gone, but {} holds partitions: name its place in metadata.log.dir if that was changed, restore it from a copy, or move them away to begin a new cluster",
+        "metadata log {} is missing, but {} contains partitions; correct metadata.log.dir, restore the metadata \
+         log from a backup, or move the partitions away to start a new cluster",
         log.display(), dir.display()
     )]
     LogGone {
@@ -81,10 +82,10 @@ pub enum OpenControllerError {
         error: std::io::Error,
     },
     /// The system gives no thread.
-    #[error("no thread could be started: {0}")]
+    #[error("cannot start a thread: {0}")]
     Thread(std::io::Error),
     /// The system gives no random numbers.
-    #[error("the system gives no random numbers: {0}")]
+    #[error("cannot get random numbers from the operating system: {0}")]
     Entropy(#[from] getrandom::Error),
 }
 

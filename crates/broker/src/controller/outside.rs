@@ -133,7 +133,7 @@ impl Outside {
                 self.ask_leader(petition, request, |it| voters::answered(it.error_code, None));
             }
             Change::Upgrade => {
-                let why = "only people raise kraft.version".to_owned();
+                let why = "kraft.version can only be upgraded by an administrator".to_owned();
                 self.controller.petitioned(petition, Err(why));
             }
         }
@@ -146,7 +146,7 @@ impl Outside {
         read: impl FnOnce(R::Response) -> Result<(), String> + Send + 'static,
     ) {
         let Some(address) = self.member.address_of(&petition.leader) else {
-            let why = "it is not known where the leader listens".to_owned();
+            let why = "the quorum leader's address is unknown".to_owned();
             return self.controller.petitioned(petition, Err(why));
         };
         let controller = self.controller.clone();

@@ -36,4 +36,25 @@ impl Standing {
             voters: raft.voters().latest().0.iter().map(|it| it.key.id).collect(),
         }
     }
+
+    /// Logs a change of the quorum's leader since `before`.
+    pub(super) fn log_election(&self, before: &Standing) {
+        let epoch = self.epoch.0;
+        let [old, new] = [before, self].map(|it| it.leader.as_ref().map(|leader| leader.id.0));
+        match (old, new) {
+            (_, Some(leader)) if (old, before.epoch) != (new, self.epoch) => tracing::info!(
+                event = "controller_elected",
+                leader,
+                epoch,
+                "node {leader} is the quorum leader (epoch {epoch})"
+            ),
+            (Some(old_leader), None) => tracing::info!(
+                event = "controller_lost",
+                old_leader,
+                epoch,
+                "no known quorum leader (epoch {epoch}); it was node {old_leader}"
+            ),
+            _ => {}
+        }
+    }
 }

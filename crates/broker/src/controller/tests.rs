@@ -222,7 +222,7 @@ fn a_disk_that_fails_halts_the_node_and_leaves_no_command_without_an_answer() {
     assert_eq!(image.topics.len(), 1, "what is not committed is not shown");
     let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
     let reason = runtime.block_on(fixture.halt.called()).to_owned();
-    assert!(reason.contains("metadata log's disk failed"), "{reason}");
+    assert!(reason.contains("I/O error on the metadata log"), "{reason}");
     assert_eq!(
         made(&make(&controller.controller, "late")),
         Err(ControllerError::Stopped)

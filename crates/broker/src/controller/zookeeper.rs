@@ -1,4 +1,4 @@
-//! This node as its ensemble of ZooKeeper sees it (ADR 0066), and the format that such a node does by itself.
+//! This node as its ensemble of ZooKeeper sees it (`docs/design/quorum.md`), and the format that such a node does by itself.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -64,7 +64,15 @@ impl Host for Coordinated {
     fn present(&self, brokers: BTreeSet<BrokerId>) {
         drop(self.controller.ask_for_node(move |context, sessions, now_ms| {
             sessions.admit_only(brokers);
-            fence_expired_brokers(context, sessions, now_ms)
+            let decision = fence_expired_brokers(context, sessions, now_ms);
+            for BrokerId(broker) in &decision.reply {
+                tracing::warn!(
+                    event = "broker_session_expired",
+                    broker,
+                    "fencing broker {broker}: its ZooKeeper session or its heartbeats ended"
+                );
+            }
+            decision
         }));
     }
 
@@ -101,9 +109,6 @@ pub(crate) fn format_if_new(
         ..FormatOptions::standalone(metadata_zookeeper::cluster_id(ensemble, &new)?)
     };
     format(disk, config, &options, now_ms())?;
-    tracing::info!(
-        "formatted for cluster {}, as ZooKeeper has it",
-        options.cluster_id
-    );
+    tracing::info!("formatted with cluster id {} from ZooKeeper", options.cluster_id);
     Ok(())
 }

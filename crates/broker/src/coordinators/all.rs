@@ -32,7 +32,7 @@ pub(crate) enum Unavailable {
     #[error("the coordinator is loading")]
     Loading,
     /// An error of ours: the request has made the coordinator panic.
-    #[error("the coordinator failed at this request")]
+    #[error("the coordinator failed while processing the request")]
     Failed,
 }
 

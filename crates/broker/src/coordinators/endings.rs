@@ -116,7 +116,7 @@ impl Leaders for Errand {
         let (request, mut left) = (request(&self.ending, partitions), partitions.clone());
         match ask_broker::<WriteTxnMarkers>(&self.node, leader, lane, PATIENCE, |_| request).await {
             Ok(response) => take(&self.ending, &response, &mut left),
-            Err(error) => tracing::debug!("markers for broker {leader} were not written: {error}"),
+            Err(error) => tracing::debug!("WriteTxnMarkers request to broker {leader} failed: {error}"),
         }
         left
     }
@@ -179,7 +179,7 @@ fn take(ending: &Ending, response: &WriteTxnMarkersResponse, left: &mut Partitio
             if is_fenced {
                 let index = partition.partition_index;
                 tracing::warn!(
-                    "{}-{index} takes no marker of {:?}: {error:?}",
+                    "{}-{index}: cannot write the transaction marker for transactional.id {:?}: {error:?}",
                     topic.name,
                     ending.id
                 );

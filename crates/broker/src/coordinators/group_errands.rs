@@ -1,4 +1,4 @@
-//! Carries out what share groups have decided about their state, and reports back to them (ADR 0044).
+//! Carries out what share groups have decided about their state, and reports back to them (`docs/design/share-groups.md`).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ pub(super) async fn fetch_and_carry_out(node: Arc<Node>, group: Arc<str>) {
         let (partitions, why) = (refused.len(), message.as_deref().unwrap_or(code.name()));
         tracing::warn!(
             left_out,
-            "group {group:?}: the state of {partitions} partitions is not begun or deleted yet: {why}"
+            "share group {group:?}: cannot initialize or delete the state of {partitions} partitions yet: {why}"
         );
     }
 }

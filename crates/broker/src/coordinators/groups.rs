@@ -56,7 +56,7 @@ impl Groups {
                     tracing::warn!(left_out, "{event}");
                 }
             }
-            _ => tracing::info!("{event}"),
+            _ => log_event(&event),
         };
         let runtime = tokio::runtime::Builder::new_current_thread().build()?;
         let groups = Groups::start(config.node_id, group_config(config, catalog), find_log, act, halt)?;
@@ -66,6 +66,23 @@ impl Groups {
         })?;
         Ok(groups)
     }
+}
+
+/// Logs a step of a rebalance, with the fields that docs/operations/logs.md lists.
+fn log_event(step: &GroupEvent) {
+    let (group, generation) = (&*step.group, step.generation);
+    let cause = step.cause.as_ref().map(tracing::field::display);
+    let event = match &step.what {
+        Happening::Expired(member) => {
+            let (event, member) = ("member_expired", &**member);
+            return tracing::warn!(event, group, generation, member, cause, "{step}");
+        }
+        Happening::Rebalances => "rebalance_started",
+        Happening::Stable => "group_stable",
+        Happening::Empty => "group_empty",
+        _ => "rebalance_progress",
+    };
+    tracing::info!(event, group, generation, cause, "{step}");
 }
 
 /// Looks for the partitions of a topic among these replicas.

@@ -1,4 +1,5 @@
-//! Finds transactions that are open in a partition led here and that no coordinator will end, and aborts them (ADR 0047).
+//! Finds transactions that are open in a partition led here and that no coordinator will end, and aborts them
+//! (`docs/design/coordinators.md`).
 //!
 //! Age only makes a suspect. What decides is that every partition of `__transaction_state` has said that it has no such
 //! transaction: an abort of one that is still to be committed would tear it.
@@ -53,7 +54,9 @@ pub(super) async fn watch(node: &Arc<Node>) {
         sleep(Duration::from_millis(interval_ms.unsigned_abs())).await;
         for suspects in suspects(node, old_ms).chunks(ASKED_MAX) {
             let Some(owed) = ask_all(node, suspects).await else {
-                tracing::debug!("old transactions stay open: not every coordinator has answered for them");
+                tracing::debug!(
+                    "cannot check for hanging transactions: not every transaction coordinator responded"
+                );
                 break;
             };
             let hangs = |(partition, seen): &&Suspect| {
@@ -170,8 +173,8 @@ async fn abort(node: &Node, hanging: &[&Suspect]) {
             .client
             .map_or_else(|| "unknown".to_owned(), |client| client.to_string());
         tracing::warn!(
-            "{}: aborted a transaction that no coordinator would have ended: producer {}, epoch {}, host {client}, \
-             from offset {}, open for {} s or more",
+            "{}: aborted a hanging transaction: producer id {}, epoch {}, host {client}, first offset {}, \
+             open for at least {} s",
             partition.topic_partition(),
             seen.open.producer_id.0,
             seen.open.producer_epoch.0,

@@ -367,7 +367,7 @@ impl<K: Kind> Host<K> {
         let active = state.active()?;
         let now = self.node.clock.now();
         catch_unwind(AssertUnwindSafe(|| act(active, now))).map_err(|_| {
-            answers.extend(self.fail(state, &"a decision panicked"));
+            answers.extend(self.fail(state, &"panic while processing a request"));
             Unavailable::Failed
         })
     }
@@ -376,7 +376,7 @@ impl<K: Kind> Host<K> {
     fn fail(&self, state: &mut State<K>, why: &dyn fmt::Display) -> Answers<K> {
         let (answers, wait_ms) = self.pause(state);
         tracing::error!(
-            "the {} of {}-{} are not served: {why}; loading them again in {wait_ms} ms",
+            "{} of {}-{} failed: {why}; reloading in {wait_ms} ms",
             K::WHAT,
             K::TOPIC,
             self.partition
@@ -389,7 +389,7 @@ impl<K: Kind> Host<K> {
         let (answers, _) = self.pause(state);
         let partition = self.partition;
         let (what, topic) = (K::WHAT, K::TOPIC);
-        tracing::info!("the {what} of {topic}-{partition} are served by whoever leads it now");
+        tracing::info!("{what} of {topic}-{partition} resigned: this broker is no longer the leader");
         answers
     }
 
@@ -431,10 +431,7 @@ impl<K: Kind> Host<K> {
                 && let Some(left_out) = FAILED_WRITES.permit()
             {
                 let (what, topic, partition) = (K::WHAT, K::TOPIC, self.partition);
-                tracing::warn!(
-                    left_out,
-                    "a write of the {what} of {topic}-{partition} has failed: {error}"
-                );
+                tracing::warn!(left_out, "{what} cannot write to {topic}-{partition}: {error}");
             }
             appended = Some((write, result));
         }

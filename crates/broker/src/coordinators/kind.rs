@@ -25,7 +25,7 @@ pub(crate) trait Kind: Sized + Send + Sync + 'static {
         > + Send;
     /// The topic that holds it.
     const TOPIC: &'static str;
-    /// What is coordinated, for the log.
+    /// Its name in the log.
     const WHAT: &'static str;
     /// The names of its threads.
     const THREADS: [&'static str; 2];
@@ -67,7 +67,7 @@ impl Kind for OfGroups {
     type Event = GroupEvent;
     type Shard = GroupShard<Waiter<Answer>>;
     const TOPIC: &'static str = CONSUMER_OFFSETS;
-    const WHAT: &'static str = "groups";
+    const WHAT: &'static str = "group coordinator";
     const THREADS: [&'static str; 2] = ["group-upkeep", "group-loader"];
 }
 
@@ -80,7 +80,7 @@ impl Kind for OfTransactions {
     type Event = TransactionEvent;
     type Shard = TransactionShard<Waiter<TransactionAnswer>>;
     const TOPIC: &'static str = TRANSACTION_STATE;
-    const WHAT: &'static str = "transactions";
+    const WHAT: &'static str = "transaction coordinator";
     const THREADS: [&'static str; 2] = ["txn-upkeep", "txn-loader"];
 }
 
@@ -93,6 +93,6 @@ impl Kind for OfShares {
     type Event = Infallible;
     type Shard = ShareShard<Waiter<ShareAnswer>>;
     const TOPIC: &'static str = SHARE_GROUP_STATE;
-    const WHAT: &'static str = "share partitions";
+    const WHAT: &'static str = "share coordinator";
     const THREADS: [&'static str; 2] = ["share-upkeep", "share-loader"];
 }

@@ -20,16 +20,16 @@ const TOLD_ONE_BY_ONE: usize = 10;
 pub(super) enum LoadError {
     #[error("cannot read the log: {0}")]
     Read(#[from] io::Error),
-    #[error("a batch at or after offset {from} is damaged: {error}")]
+    #[error("a batch at or after offset {from} is corrupt: {error}")]
     Batch { from: Offset, error: BatchError },
-    #[error("the records of the batch at offset {from} are damaged: {error}")]
+    #[error("the records of the batch at offset {from} are corrupt: {error}")]
     Records { from: Offset, error: RecordError },
     #[error(
-        "the batch at offset {0} is damaged; another replica is asked for it, and where there is none, restore \
-         its file from a backup"
+        "the batch at offset {0} is corrupt; it will be repaired from another replica if there is one, \
+         otherwise restore the segment from a backup"
     )]
     Damaged(Offset),
-    #[error("a record of it makes the coordinator panic")]
+    #[error("panic while replaying a record")]
     Panicked,
 }
 
@@ -86,10 +86,7 @@ pub(super) fn load<K: Kind>(log: &dyn StateLog, shard: &mut Shard<K>) -> Result<
             for (offset, error) in passed {
                 loaded.passed_over += 1;
                 if loaded.passed_over <= TOLD_ONE_BY_ONE {
-                    tracing::warn!(
-                        "the record at offset {offset} of {} is passed over: {error}",
-                        K::TOPIC
-                    );
+                    tracing::warn!("skipped the record at offset {offset} of {}: {error}", K::TOPIC);
                 }
             }
             next = header.next_offset();

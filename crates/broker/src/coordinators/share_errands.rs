@@ -156,7 +156,7 @@ async fn attempt<A: StateApi>(
         match answer.await {
             Ok(Ok(response)) => told.extend(A::told(response)),
             Ok(Err(error)) => {
-                tracing::debug!("broker {broker} told nothing of share group {group:?}: {error}")
+                tracing::debug!("share group {group:?}: state request to broker {broker} failed: {error}")
             }
             Err(_) => {}
         }

@@ -69,7 +69,8 @@ impl StateLog for HostedPartition {
     }
 
     fn bounds(&self) -> io::Result<(Offset, Offset)> {
-        HostedPartition::bounds(self).ok_or_else(|| io::Error::other("the partition is gone"))
+        HostedPartition::bounds(self)
+            .ok_or_else(|| io::Error::other("the partition is no longer on this broker"))
     }
 
     fn read(&self, from: Offset, max_bytes: usize) -> io::Result<Bytes> {

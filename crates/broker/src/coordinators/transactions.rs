@@ -32,7 +32,13 @@ impl Transactions {
             // Nobody takes them after the stop: the next coordinator finds them in its log.
             TransactionEvent::Ended(ending) => drop(sender.send(ending)),
             TransactionEvent::Full => tracing::warn!("{event}"),
-            TransactionEvent::TimedOut(_) => tracing::info!("{event}"),
+            TransactionEvent::TimedOut(ref id) => {
+                tracing::warn!(
+                    event = "transaction_timed_out",
+                    transactional_id = &**id,
+                    "{event}"
+                );
+            }
         };
         let transactions = &config.transactions;
         let limits = TransactionConfig {

@@ -168,7 +168,7 @@ impl ConnectionInfo {
         self.peer.port() == 0 || self.listener.address.port() == 0
     }
 
-    /// Limits the pipelining of this connection from now on (ADR 0016).
+    /// Limits the pipelining of this connection from now on (`docs/design/network.md`).
     pub(crate) fn note_batch_without_idempotence(&self) {
         self.lacks_idempotence.store(true, Ordering::Relaxed);
     }

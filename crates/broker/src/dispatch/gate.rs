@@ -123,9 +123,9 @@ impl Gate {
             return Poll::Pending;
         };
         let overdue = deadline.as_mut().poll(context);
-        overdue.map(|()| CloseReason::Handler(
-            "SASL authentication not completed within sasl.server.login.timeout.ms"
-        ))
+        overdue.map(|()| {
+            CloseReason::Handler("SASL authentication not completed within sasl.server.login.timeout.ms")
+        })
     }
 
     fn is_open(&self) -> bool {

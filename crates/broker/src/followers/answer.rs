@@ -42,7 +42,11 @@ impl FetcherThread {
         if code != ErrorCode::None {
             // The session was evicted, or lost count: another one is opened.
             let leader = self.inbox.leader();
-            tracing::debug!("leader at {} rejected the fetch session: {}", leader.address, code.name());
+            tracing::debug!(
+                "leader at {} rejected the fetch session: {}",
+                leader.address,
+                code.name()
+            );
             self.fetcher.borrow_mut().lost_session();
             return Vec::new();
         }
@@ -192,7 +196,10 @@ pub(super) fn judge(
         Some(ErrorCode::OffsetOutOfRange) => Next::OutOfRange,
         code => {
             let name = code.map_or("unknown error code", ErrorCode::name);
-            tracing::debug!("{}: fetch from the leader failed: {name}", partition.topic_partition());
+            tracing::debug!(
+                "{}: fetch from the leader failed: {name}",
+                partition.topic_partition()
+            );
             Next::PutOff
         }
     }
@@ -226,7 +233,9 @@ fn append(
     let is_told = marks.log_start_offset <= said.log_start_offset;
     let mut appended = partition.append_fetched(said.asked(), &records, marks);
     if let Err(FollowRefused::InsideOfBatch(base) | FollowRefused::Uncompared(base)) = appended
-        && partition.cut(said.asked(), Cut::RestartAt(base), truncations).is_ok()
+        && partition
+            .cut(said.asked(), Cut::RestartAt(base), truncations)
+            .is_ok()
     {
         appended = partition.append_fetched((said.following, base), &records, marks);
     }

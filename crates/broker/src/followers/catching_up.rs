@@ -1,4 +1,4 @@
-//! The fetcher of replicas that are throttled: nobody waits for what it does (ADR 0053).
+//! The fetcher of replicas that are throttled: nobody waits for what it does (`docs/design/replication.md`).
 //!
 //! It copies a few partitions at a time, and syncs what it brings by itself. A replica that has caught up goes over to the
 //! fetcher of those in sync: from its next fetch on the leader's watermark may wait for it.

@@ -321,7 +321,10 @@ impl FetcherThread {
     /// Once, and again when it goes on: brokers that stop are no news.
     fn tell_of_failure(&self, leader: &Leader, error: &RequestError, failures: u32) {
         if failures.is_power_of_two() {
-            tracing::warn!("replica fetch from the leader at {} failed: {error}; retrying", leader.address);
+            tracing::warn!(
+                "replica fetch from the leader at {} failed: {error}; retrying",
+                leader.address
+            );
         }
     }
 

@@ -38,8 +38,7 @@ impl Recipe {
     /// The command for the node of a file, and what has to be known of it.
     pub fn words(self, file: &Path) -> String {
         const NEW: &str = "--cluster-id \"$(gracchus storage random-uuid)\"";
-        const SAME: &str =
-            "with the same id on every node; generate it once per cluster with `gracchus storage \
+        const SAME: &str = "with the same id on every node; generate it once per cluster with `gracchus storage \
              random-uuid`";
         let command = |flags: &str| format!("`gracchus storage format {flags} --config {}`", file.display());
         match self {

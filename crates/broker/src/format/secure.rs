@@ -1,4 +1,4 @@
-//! `storage format --secure`: TLS, SCRAM, an authorizer and an administrator in one step (ADR 0052).
+//! `storage format --secure`: TLS, SCRAM, an authorizer and an administrator in one step (`docs/design/security.md`).
 //!
 //! The first controller of a cluster makes a folder of secrets; every other node is formatted with a copy of it. Nothing is
 //! written before the format is known to be possible, and a format that was cut short can be repeated.
@@ -116,7 +116,7 @@ fn check_new(
             Err(FormatError::Option(format!(
                 "--secure is for new nodes: {} is already formatted, and {} has no secrets for its \
                  cluster; nothing was changed. See \
-                 docs/operations/configuring.md#securing-a-cluster-in-use, or specify the cluster's \
+                 docs/operations/securing-an-existing-cluster.md, or specify the cluster's \
                  secrets with --secrets",
                 dir.display(),
                 folder.display()

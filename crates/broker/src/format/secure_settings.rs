@@ -46,9 +46,10 @@ pub(super) fn changes(given: &Given, config: &NodeConfig, folder: &Path) -> Resu
     changes.retain(|key, value| !is_as_wanted(key, value));
     for key in changes.keys() {
         if let Some(origin @ (Origin::Variable(_) | Origin::Flag(_))) = given.origin(key) {
-            let text =
-                format!("{origin} would override the {key} that --secure writes; move it into the \
-                     configuration file");
+            let text = format!(
+                "{origin} would override the {key} that --secure writes; move it into the \
+                     configuration file"
+            );
             return Err(FormatError::Option(text));
         }
     }
@@ -208,12 +209,14 @@ fn for_brokers(config: &NodeConfig, of_clients: &str) -> Result<Endpoint, Format
         })
     };
     let added = bound().find(|it| it.name == of_clients).and_then(beside);
-    added.filter(|_| bound().all(|it| it.name != BROKERS)).ok_or_else(|| {
-        FormatError::Option(format!(
-            "cannot add the inter-broker listener {BROKERS}; advertise a listener in addition to \
+    added
+        .filter(|_| bound().all(|it| it.name != BROKERS))
+        .ok_or_else(|| {
+            FormatError::Option(format!(
+                "cannot add the inter-broker listener {BROKERS}; advertise a listener in addition to \
              {of_clients}, and set inter.broker.listener.name to it"
-        ))
-    })
+            ))
+        })
 }
 
 #[cfg(test)]

@@ -187,12 +187,13 @@ impl Running {
             && let Some((feature, level, max)) = image.features.beyond_this_version()
         {
             return self.halt.call(format!(
-                "the cluster uses {feature} at level {level}, this version knows levels up to {max}: start a newer version"
+                "the cluster uses {feature} level {level}, but this version supports at most {max}: run a newer version"
             ));
         }
         let image = Arc::new(image);
         let cache = self.cache.clone();
-        if self.listeners.is_some() {
+        // What a starting node replays is history.
+        if cache.is_loaded() {
             log_changes(&cache.image(), &image, delta);
         }
         let publish = || cache.publish(image.clone(), delta);

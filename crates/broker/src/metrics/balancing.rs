@@ -75,5 +75,9 @@ pub(super) fn write(page: &mut Page, node: &Node) {
         "Replicas that cannot be moved off a draining broker. See the log for the cause.",
         counts.blocked.load(Ordering::Relaxed),
     );
-    page.gauge("gracchus_balancer_sync_microseconds", "Recent fsync latency of this broker's slowest log directory; 0 if there are too few samples.", sync_time.unwrap_or(0));
+    page.gauge(
+        "gracchus_balancer_sync_microseconds",
+        "Recent fsync latency of this broker's slowest log directory; 0 if there are too few samples.",
+        sync_time.unwrap_or(0),
+    );
 }

@@ -77,7 +77,11 @@ fn write_image(page: &mut Page, image: &Image, is_active: bool) {
 fn write_brokers(page: &mut Page, node: &Node) {
     let image = node.metadata.image();
     let serving = image.cluster.brokers().filter(|broker| !broker.fenced);
-    page.gauge("kafka_brokers", "Registered brokers that are not fenced.", serving.count());
+    page.gauge(
+        "kafka_brokers",
+        "Registered brokers that are not fenced.",
+        serving.count(),
+    );
     let mut info = page.gauges("kafka_broker_info", "Brokers and their addresses.");
     for broker in image.cluster.brokers() {
         let address = broker.endpoint(&node.config.inter_broker_listener);

@@ -215,7 +215,11 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
             "Partitions whose compaction failed and is not retried. See the log for the cause.",
             node.replicas().uncleanable(),
         );
-        page.counter("gracchus_hanging_transactions_aborted_total", "Hanging transactions that this broker aborted in partitions that it leads.", &node.metrics.hanging_transactions_aborted);
+        page.counter(
+            "gracchus_hanging_transactions_aborted_total",
+            "Hanging transactions that this broker aborted in partitions that it leads.",
+            &node.metrics.hanging_transactions_aborted,
+        );
         disks::write(&mut page, node.replicas());
         scrubbing::write(&mut page, &node.metrics.scrubbing);
         balancing::write(&mut page, node);

@@ -195,16 +195,12 @@ fn write_logs(page: &mut Page, seen: &[Seen]) {
         ("kafka_log_log_numlogsegments", "Segments in the log.", |it| {
             it.segments as i64
         }),
-        (
-            "kafka_log_log_logstartoffset",
-            "The log start offset.",
-            |it| it.log_start_offset.0,
-        ),
-        (
-            "kafka_log_log_logendoffset",
-            "The log end offset.",
-            |it| it.log_end_offset.0,
-        ),
+        ("kafka_log_log_logstartoffset", "The log start offset.", |it| {
+            it.log_start_offset.0
+        }),
+        ("kafka_log_log_logendoffset", "The log end offset.", |it| {
+            it.log_end_offset.0
+        }),
     ];
     for (name, help, read) in families {
         let mut family = page.gauges(name, help);

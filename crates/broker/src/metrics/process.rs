@@ -14,17 +14,17 @@ pub(super) fn write(page: &mut Page) {
         );
     }
     if let Some(bytes) = resident_bytes() {
-        page.gauge("process_resident_memory_bytes", "Resident memory in bytes.", bytes);
+        page.gauge(
+            "process_resident_memory_bytes",
+            "Resident memory in bytes.",
+            bytes,
+        );
     }
     if let Ok(open) = fs::read_dir("/proc/self/fd") {
         page.gauge("process_open_fds", "Open file descriptors.", open.count());
     }
     if let Some(most) = rustix::process::getrlimit(rustix::process::Resource::Nofile).current {
-        page.gauge(
-            "process_max_fds",
-            "The limit on open file descriptors.",
-            most,
-        );
+        page.gauge("process_max_fds", "The limit on open file descriptors.", most);
     }
     let io = fs::read_to_string("/proc/self/io").unwrap_or_default();
     for (name, what, help) in [

@@ -24,9 +24,7 @@ impl fmt::Display for PortHolder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             PortHolder::Process { name, pid } => write!(f, "{name} (process {pid})"),
-            PortHolder::Unknown => {
-                f.write_str("an unknown process (run `ss -tanp` as root to find it)")
-            }
+            PortHolder::Unknown => f.write_str("an unknown process (run `ss -tanp` as root to find it)"),
         }
     }
 }

@@ -312,7 +312,13 @@ impl HostedDir {
         }
         let path = self.log_dir.path().display();
         let affected = self.member_names();
-        tracing::error!("log directory {path} is offline: {what}; affects {affected}");
+        tracing::error!(
+            event = "log_dir_offline",
+            %path,
+            cause = what,
+            partitions = self.member_count(),
+            "log directory {path} is offline: {what}; affects {affected}"
+        );
         let left = self.health.online.fetch_sub(1, Ordering::AcqRel) - 1;
         if left == 0 || self.holds == Holds::MetadataLog {
             self.health
@@ -375,7 +381,10 @@ impl HostedDir {
             }
         } else if free >= reserved.saturating_mul(2) && self.full.swap(false, Ordering::Relaxed) {
             // As loud as the refusal: who saw that one waits for this.
-            tracing::warn!("log directory {path} has {} free: accepting writes again", in_units(free));
+            tracing::warn!(
+                "log directory {path} has {} free: accepting writes again",
+                in_units(free)
+            );
         }
     }
 

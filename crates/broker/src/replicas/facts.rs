@@ -28,9 +28,7 @@ impl Replicas {
     pub(crate) fn dir_facts(&self) -> Vec<DirFacts> {
         let facts = self.dir_states().into_iter().map(|state| {
             let dir = self.dirs.working().find(|dir| dir.log_dir().path() == state.path);
-            let (journal, checkpointed) = dir
-                .as_ref()
-                .map_or(("offline", None), |dir| dir.journal.told());
+            let (journal, checkpointed) = dir.as_ref().map_or(("offline", None), |dir| dir.journal.told());
             DirFacts {
                 is_full: dir.as_ref().is_some_and(|dir| dir.is_full()),
                 sync_time: dir.and_then(|dir| dir.sync_time(Instant::now())),

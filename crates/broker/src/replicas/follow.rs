@@ -38,6 +38,7 @@ impl Truncations {
     fn log(&mut self, name: &TopicPartition, asked: (Following, Offset), cut: Cut, loss: Option<CutLoss>) {
         let (Following { leader, leader_epoch }, from) = asked;
         self.leader = leader;
+        let (Cut::At(to) | Cut::RestartAt(to)) = cut;
         let what = match cut {
             // Only an empty leader epoch was removed.
             Cut::At(to) if to >= from && loss.is_none() => return,
@@ -47,17 +48,24 @@ impl Truncations {
             }
         };
         let line = format!("{name}: {what} to match leader {leader}, leader epoch {leader_epoch}");
-        if let Some(CutLoss { committed, .. }) = loss {
-            let line = format!("{line}; committed records are lost: the high watermark was {committed}");
-            match self.committed.admits(name) {
-                true => tracing::warn!("{line}"),
-                false => tracing::debug!("{line}"),
+        let (event, topic, partition) = ("log_truncated", &*name.topic, name.partition);
+        let (from, to, leader, leader_epoch) = (from.0, to.0, leader.0, leader_epoch.0);
+        match loss {
+            Some(CutLoss { committed, .. }) if self.committed.admits(name) => tracing::error!(
+                event,
+                topic,
+                partition,
+                from,
+                to,
+                leader,
+                leader_epoch,
+                high_watermark = committed.0,
+                "{line}; committed records are lost: the high watermark was {committed}"
+            ),
+            None if self.uncommitted.admits(name) => {
+                tracing::info!(event, topic, partition, from, to, leader, leader_epoch, "{line}");
             }
-        } else {
-            match self.uncommitted.admits(name) {
-                true => tracing::info!("{line}"),
-                false => tracing::debug!("{line}"),
-            }
+            _ => tracing::debug!("{line}"),
         }
     }
 }
@@ -69,7 +77,7 @@ impl Drop for Truncations {
             tracing::info!("also truncated {rest} to match leader {leader}");
         }
         if let Some(rest) = self.committed.rest() {
-            tracing::warn!(
+            tracing::error!(
                 "also truncated {rest} below the high watermark to match leader {leader}; committed \
                  records are lost"
             );

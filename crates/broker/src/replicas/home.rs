@@ -1,4 +1,5 @@
-//! Where a replica lies, where the controller believes it, and the short hold while it changes directories (ADR 0054).
+//! Where a replica lies, where the controller believes it, and the short hold while it changes directories
+//! (`docs/design/operations.md`).
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};

@@ -123,7 +123,10 @@ impl Replicas {
         late: &[(BrokerId, Option<Offset>)],
         end: Offset,
     ) {
-        let (name, lag_max_ms) = (partition.topic_partition(), self.config.replication.lag_time_max_ms);
+        let (name, lag_max_ms) = (
+            partition.topic_partition(),
+            self.config.replication.lag_time_max_ms,
+        );
         let (is_first, is_detailed) = {
             let mut changes = self.in_sync_changes.lock();
             (changes.shrinks.is_empty(), changes.shrinks.admits(name))
@@ -148,7 +151,13 @@ impl Replicas {
             late.join(" and ")
         );
         match is_detailed {
-            true => tracing::warn!("{line}"),
+            true => tracing::warn!(
+                event = "isr_shrink_requested",
+                topic = &*name.topic,
+                partition = name.partition,
+                leader_epoch = proposal.leader_epoch.0,
+                "{line}"
+            ),
             false => tracing::debug!("{line}"),
         }
     }

@@ -32,7 +32,7 @@ use crate::descriptors::Descriptors;
 use crate::dispatch::now_ms;
 use crate::storage_dirs::OpenedDir;
 
-/// What an unclean start may read of a directory that it would not have to, in equal shares (ADR 0042).
+/// What an unclean start may read of a directory that it would not have to, in equal shares (`docs/design/storage.md`).
 const WHOLE_BYTES: u64 = 512 << 20;
 
 /// At least so many logs are opened at a time: after an unclean end each waits for a few syncs, which the disk merges.

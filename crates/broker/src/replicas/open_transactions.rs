@@ -1,4 +1,5 @@
-//! What a broker knows of the open transactions of a partition beyond its log: since when, and from where (ADR 0047).
+//! What a broker knows of the open transactions of a partition beyond its log: since when, and from where
+//! (`docs/design/coordinators.md`).
 //!
 //! In memory alone, and one entry for each transaction that the log has open: those whose marker another leader wrote go
 //! with the next look.

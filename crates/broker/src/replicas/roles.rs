@@ -446,7 +446,12 @@ impl Replicas {
         for (topic, index, hosted) in &removed {
             let name = format!("{}-{index}", topic.name);
             match deleted.admits(&name) {
-                true => tracing::info!("{name} was reassigned; deleting the local replica"),
+                true => tracing::info!(
+                    event = "replica_deleted",
+                    topic = &*topic.name,
+                    partition = index,
+                    "{name} was reassigned; deleting the local replica"
+                ),
                 false => tracing::debug!("{name} was reassigned; deleting the local replica"),
             }
             self.unhosted.lock().remove(&(topic.id, *index));

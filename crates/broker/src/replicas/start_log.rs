@@ -49,6 +49,10 @@ impl Replicas {
         let truncated: u64 = self.repairs().iter().map(|it| it.cut_bytes).sum();
         let replayed: u64 = self.repairs().iter().map(|it| it.replayed_bytes).sum();
         tracing::info!(
+            event = "logs_recovered",
+            partitions = recovered,
+            truncated_bytes = truncated,
+            replayed_bytes = replayed,
             "unclean shutdown: recovered {} in {took_ms} ms, truncated {}, replayed {} from the journal",
             counted(recovered, "partition"),
             counted(truncated, "byte"),

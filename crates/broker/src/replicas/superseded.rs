@@ -60,7 +60,7 @@ pub(super) fn superseded(
                     "cannot determine whether this is the partition's current log, because a newer one may \
                      be in an offline log directory; restore that directory, or remove it from log.dirs if \
                      it is permanently lost, and restart this broker"
-                    .to_owned(),
+                        .to_owned(),
             });
         }
         elsewhere.insert(name);

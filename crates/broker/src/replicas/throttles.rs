@@ -1,4 +1,5 @@
-//! The throttles of this broker, for what it sends to replicas that catch up and for what it fetches for its own (ADR 0053).
+//! The throttles of this broker, for what it sends to replicas that catch up and for what it fetches for its own
+//! (`docs/design/replication.md`).
 //!
 //! The rules are `replication`'s. While no follower of this broker is throttled, a fetch pays one look at a flag.
 

@@ -206,8 +206,10 @@ impl Secured {
         {
             let both = get_along(Some(&new), &before).and(get_along(Some(&*old), &after));
             both.map_err(|why| {
-                format!("listener {name}: the new configuration would break connections between this \
-                     broker and others: {why}")
+                format!(
+                    "listener {name}: the new configuration would break connections between this \
+                     broker and others: {why}"
+                )
             })?;
         }
         Ok(new)
@@ -239,8 +241,10 @@ impl Secured {
         for listener in with_tls(&config) {
             let name = &listener.endpoint.name;
             let tls = read(&config, listener).map(Arc::new).inspect_err(|why| {
-                tracing::error!("cannot reload the keystore or truststore of listener {name}; keeping \
-                     the previous ones: {why}");
+                tracing::error!(
+                    "cannot reload the keystore or truststore of listener {name}; keeping \
+                     the previous ones: {why}"
+                );
                 kept.push(name.clone());
             });
             listeners.extend(tls.ok().or_else(|| self.of(name)).map(|tls| (name.clone(), tls)));
@@ -262,8 +266,10 @@ impl Secured {
                 Ok(_) if name.is_some_and(|name| kept.contains(name)) => {}
                 Ok(security) => *way.0.lock() = Ok(security),
                 Err(why) if way.security().is_ok() => {
-                    tracing::error!("cannot reload the security configuration for connections to other \
-                         nodes; keeping the previous one: {why}")
+                    tracing::error!(
+                        "cannot reload the security configuration for connections to other \
+                         nodes; keeping the previous one: {why}"
+                    )
                 }
                 Err(_) => {}
             }
@@ -325,7 +331,9 @@ impl Reconfigured for Secured {
             let thread = std::thread::Builder::new().name("certificates".to_owned());
             match thread.spawn(move || keep_up(&me, &woken)) {
                 Ok(thread) => *renewer = Some((wake, thread)),
-                Err(error) => tracing::error!("cannot start the certificate reload thread; new certificates require a restart: {error}"),
+                Err(error) => tracing::error!(
+                    "cannot start the certificate reload thread; new certificates require a restart: {error}"
+                ),
             }
         }
     }

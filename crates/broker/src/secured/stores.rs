@@ -151,7 +151,8 @@ fn to_listener(
     let read = Security::read(protocol, &|key| own_setting(config, name, &mechanism, key));
     read.map_err(|mut error| {
         if error.key.starts_with("sasl.") {
-            error.problem += &format!("; nodes authenticate to each other with {mechanism} ({mechanism_key})");
+            error.problem +=
+                &format!("; nodes authenticate to each other with {mechanism} ({mechanism_key})");
         }
         secured.mistake(name, &error)
     })

@@ -30,7 +30,10 @@ impl Https {
             held.0 = now;
             match read(config) {
                 Ok(renewed) => held.1 = renewed,
-                Err(all) => tracing::error!("cannot reload the HTTPS certificate; keeping the previous one: {}", told(&all)),
+                Err(all) => tracing::error!(
+                    "cannot reload the HTTPS certificate; keeping the previous one: {}",
+                    told(&all)
+                ),
             }
         }
         held.1.clone()

@@ -102,8 +102,9 @@ pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>) -> Infall
                 may_copy = false;
                 continue;
             }
-            Err(Unwritten::TooLarge) =>
-                "its max.message.bytes is too small for a dead-letter record".to_owned(),
+            Err(Unwritten::TooLarge) => {
+                "its max.message.bytes is too small for a dead-letter record".to_owned()
+            }
             Err(Unwritten::Because(why)) => why,
         };
         if let Some(left_out) = KEPT.permit() {
@@ -164,7 +165,9 @@ async fn target(node: &Arc<Node>, name: &Arc<str>, source_index: i32) -> Result<
     let topic = topic.ok_or_else(|| format!("the topic does not exist; create it with {ENABLED}=true"))?;
     let enabled = image.configs.topic(name).get(ENABLED);
     if !enabled.is_some_and(|text| text.trim().eq_ignore_ascii_case("true")) {
-        return Err(format!("it is not enabled as a dead-letter topic; set {ENABLED}=true on it"));
+        return Err(format!(
+            "it is not enabled as a dead-letter topic; set {ENABLED}=true on it"
+        ));
     }
     let count = i32::try_from(topic.partition_count()).unwrap_or(i32::MAX);
     let index = source_index.checked_rem(count).unwrap_or(0);

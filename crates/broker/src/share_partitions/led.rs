@@ -72,8 +72,7 @@ pub(super) enum Chore {
 
 /// What a member is told who acknowledges records that this leader has not given out.
 pub(super) fn holds_nothing() -> Refusal {
-    let why =
-        "the member has no acquired records in this partition; acquisition locks are released when the \
+    let why = "the member has no acquired records in this partition; acquisition locks are released when the \
          leader changes or the share session ends";
     Refusal::new(ErrorCode::InvalidRecordState, why)
 }

@@ -3,7 +3,7 @@
 //!
 //! A share partition is loaded when a member first asks for it, and let go of with the last session of its group, unless
 //! dead letters wait. Nobody tells the leader when the group's offsets are changed or deleted: it reads the state again for
-//! each member that comes, and while it is idle (ADR 0045).
+//! each member that comes, and while it is idle (`docs/design/share-groups.md`).
 //!
 //! Locks are taken in this order: the table's, a share partition's, its log's.
 

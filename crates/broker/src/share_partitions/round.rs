@@ -1,8 +1,8 @@
 //! One share fetch, until it is answered: it goes through the partitions of its session and acquires what is free.
 //!
 //! Where nothing is, it leaves its bell with each share partition and each log. Whoever appends, frees records or moves a
-//! start offset only rings; the connection that waits looks again (ADR 0029). Records are acquired in the pass that
-//! answers, so that no lock runs while a fetch waits.
+//! start offset only rings; the connection that waits looks again (`docs/design/network.md`). Records are
+//! acquired in the pass that answers, so that no lock runs while a fetch waits.
 
 use std::ops::Range;
 use std::sync::Arc;

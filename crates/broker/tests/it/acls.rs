@@ -223,11 +223,7 @@ fn rules_hold_from_their_answer_on_outlast_a_restart_and_are_audited() {
         1,
         "{log}"
     );
-    assert_eq!(
-        lines(&["User:admin", "deleted ACL ALLOW User:alice"]),
-        1,
-        "{log}"
-    );
+    assert_eq!(lines(&["User:admin", "deleted ACL ALLOW User:alice"]), 1, "{log}");
     assert_eq!(lines(&["DescribeAcls", r#""outcome":"allowed""#]), 0, "{log}");
 }
 

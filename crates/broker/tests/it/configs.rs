@@ -318,13 +318,13 @@ fn a_broker_answers_for_itself() {
             "1",
             ("listeners", "PLAINTEXT://:1"),
             ErrorCode::InvalidRequest,
-            "cannot be changed while a node runs",
+            "cannot be changed dynamically",
         ),
         (
             "1",
             ("cordoned.log.dirs", "/nowhere"),
             ErrorCode::InvalidRequest,
-            "each must be one of log.dirs",
+            "each entry must be one of log.dirs",
         ),
     ] {
         let (told, text) = refused(&mut client, BROKER, name, setting);

@@ -42,7 +42,7 @@ fn a_start_that_fails_has_released_its_directory_when_it_returns() {
     let config = config(dir.path(), &settings);
     crate::support::format_for(&config, broker::format::InitialControllers::None);
     for _ in 0..3 {
-        error_of(config.clone(), "could not register");
+        error_of(config.clone(), "broker registration timed out");
         assert!(RealDisk.lock_dir(dir.path()).unwrap().is_some());
     }
 }
@@ -149,7 +149,7 @@ fn partitions_without_the_metadata_log_that_knows_them() {
     let dir = node.dir().join("data");
     std::fs::remove_dir_all(dir.join("__cluster_metadata-0")).unwrap();
     std::fs::create_dir(dir.join("orders-0")).unwrap();
-    error_of(config(&dir, &[]), "is gone, but");
+    error_of(config(&dir, &[]), "is missing, but");
     assert!(dir.join("orders-0").exists(), "not set aside");
     assert!(!dir.join("__cluster_metadata-0").exists(), "not begun anew");
 }

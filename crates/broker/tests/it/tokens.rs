@@ -218,7 +218,11 @@ fn the_audit_log_names_the_tokens_users_and_topics_that_were_changed() {
     let log = std::fs::read_to_string(&file).unwrap();
     for change in [
         format!("created delegation token {} for User:ann", &*made.token_id).as_str(),
-        format!("set the expiry timestamp of delegation token {} to ", &*made.token_id).as_str(),
+        format!(
+            "set the expiry timestamp of delegation token {} to ",
+            &*made.token_id
+        )
+        .as_str(),
         "set a SCRAM credential of eve",
         "removed a SCRAM credential of eve",
         "created topic t",

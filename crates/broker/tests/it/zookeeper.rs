@@ -164,7 +164,10 @@ fn nodes_meet_in_zookeeper_and_one_without_a_log_takes_over_from_there() {
     std::fs::remove_dir_all(second.dir().join("data/__cluster_metadata-0")).unwrap();
     for (id, node) in [("1", &first), ("2", &second)] {
         let said = server.refusal(id, node.dir(), "/empty");
-        assert!(said.contains("ZooKeeper has lost the metadata"), "{id}: {said}");
+        assert!(
+            said.contains("ZooKeeper has lost this cluster's metadata"),
+            "{id}: {said}"
+        );
     }
     assert!(server.children("/empty").is_empty());
     server.with_client(async |client| {
@@ -190,7 +193,7 @@ fn a_kafka_cluster_is_refused_even_with_a_chroot_named_gracchus_below_it() {
     let connect = format!("{}/gracchus", server.address);
     let node = Node::unformatted(&[("node.id", "1"), ("zookeeper.connect", &connect)]);
     let said = server.refusal("2", &node.dir().join("new"), "");
-    assert!(said.contains("holds a cluster of Apache Kafka"), "{said}");
+    assert!(said.contains("holds an Apache Kafka cluster"), "{said}");
     assert!(!node.dir().join("new/data/meta.properties").exists());
     assert!(server.children("/brokers/ids").is_empty());
 }

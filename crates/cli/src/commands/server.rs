@@ -18,6 +18,7 @@ use super::web::{Beside, Ports};
 use crate::args::key_value;
 use crate::exit;
 use crate::failure::{self, Usage};
+use crate::log_fields::TextFields;
 use crate::log_json;
 use crate::log_levels::{PARTS, Printer, env_filter};
 use crate::log_line::OneLine;
@@ -192,7 +193,10 @@ pub(super) fn log_what_does_nothing(review: &Review) {
     let foreign: Vec<_> = foreign.iter().filter_map(|key| key.origin.as_ref()).collect();
     if !foreign.is_empty() {
         let names: Vec<_> = foreign.iter().map(ToString::to_string).collect();
-        tracing::warn!("ignoring environment variables that match no configuration key: {}", names.join(", "));
+        tracing::warn!(
+            "ignoring environment variables that match no configuration key: {}",
+            names.join(", ")
+        );
     }
     for doubtful in &review.doubtful {
         tracing::warn!("{doubtful}");
@@ -272,7 +276,7 @@ pub(crate) fn log_to_stdout(level: &str) {
     } else {
         let text = fmt::layer().with_ansi(std::io::stdout().is_terminal());
         let text = text.with_writer(|| OneLine(std::io::stdout()));
-        log.with(text.with_target(false)).init();
+        log.with(text.with_target(false).fmt_fields(TextFields)).init();
     }
     // It fails only where nothing is printed any more.
     let reload = move |filter| drop(handle.reload(filter));

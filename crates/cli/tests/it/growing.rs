@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use crate::gracchus::{BINARY, Done, begin, free_port, run_connected, terminate};
 
 /// `gracchus server`, until it is dropped.
-struct Node(Child);
+pub(crate) struct Node(pub(crate) Child);
 
 impl Drop for Node {
     fn drop(&mut self) {
@@ -20,13 +20,13 @@ impl Drop for Node {
 }
 
 /// Where the nodes are.
-struct Site {
+pub(crate) struct Site {
     folder: TempDir,
     port: u16,
 }
 
 #[track_caller]
-fn until(holds: impl Fn() -> bool) {
+pub(crate) fn until(holds: impl Fn() -> bool) {
     let deadline = Instant::now() + Duration::from_secs(180);
     while !holds() {
         assert!(Instant::now() < deadline, "it does not come about");
@@ -35,16 +35,27 @@ fn until(holds: impl Fn() -> bool) {
 }
 
 impl Site {
-    fn path(&self, name: &str) -> String {
+    pub(crate) fn new() -> Site {
+        Site {
+            folder: tempfile::tempdir().unwrap(),
+            port: free_port(),
+        }
+    }
+
+    pub(crate) fn path(&self, name: &str) -> String {
         self.folder.path().join(name).display().to_string()
     }
 
-    fn server(&self) -> String {
+    pub(crate) fn server(&self) -> String {
         format!("localhost:{}", self.port)
     }
 
     /// Starts the node that is to get this id, and waits until it serves.
     fn start(&self, id: u16, more: &str) -> Node {
+        self.start_with(id, more, &[])
+    }
+
+    pub(crate) fn start_with(&self, id: u16, more: &str, variables: &[(&str, &str)]) -> Node {
         let (dir, log) = (self.path(&id.to_string()), self.path(&format!("{id}.log")));
         let out = File::create(&log).unwrap();
         let mut command = Command::new(BINARY);
@@ -52,6 +63,7 @@ impl Site {
             .args(["server", "-d", &dir, "--port", &(self.port + id - 1).to_string()])
             .args(more.split_whitespace())
             .env_remove("GRACCHUS_COMMAND_CONFIG")
+            .envs(variables.iter().copied())
             .stderr(out.try_clone().unwrap())
             .stdout(out);
         let mut node = Node(command.spawn().unwrap());
@@ -70,7 +82,7 @@ impl Site {
     }
 
     /// Runs a command, or a script.
-    fn run(&self, line: &str) -> Done {
+    pub(crate) fn run(&self, line: &str) -> Done {
         let line = format!("{line} --bootstrap-server {}", self.server());
         run_connected(&line.split(' ').collect::<Vec<_>>(), "one\ntwo\nthree\n")
     }
@@ -82,10 +94,7 @@ impl Site {
 
 #[test]
 fn one_node_grows_to_three_and_its_partitions_move_among_them() {
-    let site = Site {
-        folder: tempfile::tempdir().unwrap(),
-        port: free_port(),
-    };
+    let site = Site::new();
     let _first = site.start(1, "");
     site.run("topic create t --partitions 3").ok();
     site.run("produce t -p 0").ok();
@@ -122,7 +131,7 @@ fn one_node_grows_to_three_and_its_partitions_move_among_them() {
     until(|| site.shows(&format!("{raise} --dry-run"), "3 partitions would move"));
     assert!(site.run(raise).ok().starts_with("moved 3 partitions"));
     until(|| site.run("cluster health").out == "healthy: 3 brokers, 3 partitions\n");
-    until(|| site.run(raise).out == "all are where they are to be\n");
+    until(|| site.run(raise).out == "all partitions have the requested assignment\n");
     let same = "replicas match in 3 of 3 partitions (3 offsets compared)\n";
     until(|| site.run("partition verify t").out == same);
     directories_change_and_mistakes_are_refused(&site);
@@ -140,10 +149,7 @@ fn one_node_grows_to_three_and_its_partitions_move_among_them() {
 
 #[test]
 fn the_log_records_a_failover_and_tells_a_crash_from_a_shutdown() {
-    let site = Site {
-        folder: tempfile::tempdir().unwrap(),
-        port: free_port(),
-    };
+    let site = Site::new();
     let logs = |line: &str| fs::read_to_string(site.path("1.log")).unwrap().contains(line);
     let (_first, join) = (site.start(1, ""), format!("--join {}", site.server()));
     let second = site.start(2, &join);
@@ -152,11 +158,11 @@ fn the_log_records_a_failover_and_tells_a_crash_from_a_shutdown() {
     site.run("kafka-topics --create --topic u --replica-assignment 2")
         .ok();
     drop(second);
-    until(|| logs("WARN broker 2 fenced: no heartbeat"));
+    until(|| logs("WARN fencing broker 2: no heartbeat for 9000 ms (broker.session.timeout.ms)\n"));
     until(|| logs("t-0: leader 2 -> 1, epoch 1, ISR [2, 1] -> [1]"));
     until(|| logs("3 leader changes, 3 under-replicated, 1 offline"));
     let second = site.start(2, &join);
-    until(|| logs("ISR [1] -> [1, 2]") && logs("u-0: leader -1 -> 2"));
+    until(|| logs("ISR [1] -> [1, 2]") && logs("u-0: leader none -> 2"));
     terminate(&second.0);
     until(|| logs("INFO broker 2 fenced after a controlled shutdown"));
 }
@@ -252,12 +258,12 @@ fn a_move_that_cannot_end_says_why_and_is_cancelled(site: &Site) {
         .lines()
         .map(Result::unwrap)
         .take(40);
-    assert!(said.any(|line| line.starts_with("t-0 waits: broker 3 is not there")));
+    assert!(said.any(|line| line.starts_with("t-0 is blocked: broker 3 is offline")));
     terminate(&waiting.0);
-    assert!(said.any(|line| line.starts_with("the moves go on")));
+    assert!(said.any(|line| line.starts_with("the reassignments continue")));
     assert_eq!(waiting.0.wait().unwrap().code(), Some(143));
     for (line, words) in [
-        ("partition moves", "broker 3 is not there"),
+        ("partition moves", "broker 3 is offline"),
         ("topic describe t", "ADDING   REMOVING"),
         (
             "kafka-topics --describe",
@@ -269,9 +275,12 @@ fn a_move_that_cannot_end_says_why_and_is_cancelled(site: &Site) {
     }
     assert_eq!(
         site.run("partition move --all --cancel").ok(),
-        "cancelled the moves of t-0\n"
+        "cancelled the reassignment of t-0\n"
     );
-    assert_eq!(site.run("partition moves --wait").ok(), "no partition moves\n");
+    assert_eq!(
+        site.run("partition moves --wait").ok(),
+        "no reassignments in progress\n"
+    );
     assert_eq!(
         site.run("partition verify t:1").code,
         3,

@@ -16,6 +16,7 @@ mod full_disk;
 mod gracchus;
 mod growing;
 mod guards;
+mod incidents;
 mod manuals;
 mod memory;
 mod mounts;

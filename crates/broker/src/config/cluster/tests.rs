@@ -57,7 +57,10 @@ fn a_node_of_one_role_needs_the_other_somewhere() {
 fn what_the_roles_do_not_allow_is_refused() {
     let voters = "controller.quorum.voters";
     for (settings, words) in [
-        (with(&BROKER, &[]), "a broker needs the addresses of the controllers"),
+        (
+            with(&BROKER, &[]),
+            "a broker needs the addresses of the controllers",
+        ),
         (with(&BROKER, &[(voters, "1@a:1")]), "node 1 is only a broker"),
         (
             with(&CONTROLLER, &[(voters, "2@a:1")]),

@@ -204,7 +204,10 @@ impl Given {
             self.set_default("node.id", id);
         } else if has_zookeeper {
             self.set_default("node.id", "1001");
-            self.warn("KAFKA_BROKER_ID is not set; using broker id 1001; each additional broker needs a unique id".to_owned());
+            self.warn(
+                "KAFKA_BROKER_ID is not set; using broker id 1001; each additional broker needs a unique id"
+                    .to_owned(),
+            );
         } else if self.quorum().next().is_none() {
             self.set_default("node.id", "1");
         }

@@ -173,8 +173,10 @@ impl Given {
                 users.is_empty(),
             ) {
                 (Some(jaas::PLAIN_MODULE), Some(_), false) => {
-                    self.warn(format!("listener {listener} reads its PLAIN users from its JAAS \
-                         configuration, not from variables such as {USERS}"));
+                    self.warn(format!(
+                        "listener {listener} reads its PLAIN users from its JAAS \
+                         configuration, not from variables such as {USERS}"
+                    ));
                 }
                 (Some(jaas::PLAIN_MODULE), None, true) => {
                     let is_controller = self.controller_listeners().iter().any(|it| it == listener);

@@ -99,7 +99,10 @@ impl Given {
         if let Some(pair) = ids.windows(2).find(|pair| pair[0].1 != pair[1].1) {
             self.refuse(
                 pair[1].0,
-                format!("{} specifies a different cluster id; remove one of them", pair[0].0),
+                format!(
+                    "{} specifies a different cluster id; remove one of them",
+                    pair[0].0
+                ),
             );
         }
         self.add_variables(all.0);
@@ -121,7 +124,10 @@ impl Given {
         ] {
             let command = format!("{name}_COMMAND");
             if self.take(&command).is_some() {
-                self.refuse(&command, format!("commands are not supported; set {name} instead"));
+                self.refuse(
+                    &command,
+                    format!("commands are not supported; set {name} instead"),
+                );
             }
         }
     }

@@ -74,7 +74,7 @@ impl Running {
         let voters = self.node.raft().voters().latest();
         if *voters != self.voters {
             let all: Vec<String> = voters.0.iter().map(described).collect();
-            tracing::info!("the voters of the quorum are now {}", all.join(", "));
+            tracing::info!("quorum voters changed to {}", all.join(", "));
             self.voters.clone_from(voters);
         }
         if let Some(petition) = self.seat.due(self.node.member(), quorum_ms()) {
@@ -90,11 +90,11 @@ impl Running {
         self.seat.refused(quorum_ms());
         if matches!(petition.change, Change::Update(_)) {
             // A leader of an older version refuses for ever, and nothing is the worse for it.
-            tracing::debug!("the leader was not told where this controller listens: {why}");
+            tracing::debug!("UpdateRaftVoter request failed: {why}");
         } else if let Some(left_out) = PUT_OFF.permit() {
             tracing::info!(
                 left_out,
-                "this controller does not vote yet, and asks again: {why}"
+                "cannot add this controller as a voter yet: {why}; retrying"
             );
         }
     }

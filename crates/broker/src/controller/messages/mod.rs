@@ -46,8 +46,8 @@ impl Member {
                     let other: String = other.chars().take(64).collect();
                     tracing::warn!(
                         left_out,
-                        "a node of cluster {other:?} asks this one, which is of cluster {:?}, and is refused: every node \
-                         of a cluster is formatted with the same --cluster-id; `gracchus storage info` shows a node's",
+                        "rejected a quorum request with cluster id {other:?}, expected {:?}; format all nodes with the \
+                         same --cluster-id (`gracchus storage info` shows a node's cluster id)",
                         self.cluster_id
                     );
                 }

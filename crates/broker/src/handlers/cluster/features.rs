@@ -1,7 +1,7 @@
 //! The features that clients are told of (KIP-584).
 //!
 //! A client that hears of a feature uses it, so a level counts here only when every API is served that it stands for.
-//! The metadata log may hold higher levels (ADR 0024).
+//! The metadata log may hold higher levels (`docs/design/principles.md`).
 
 use metadata::image::{
     ELR_VERSION, KRAFT_VERSION, LevelRange, METADATA_VERSION, METADATA_VERSION_UNSTABLE, SupportedFeatures,

@@ -90,8 +90,10 @@ where
                 for result in A::results(response) {
                     by_resource.insert((result.resource_type, result.resource_name.clone()), result);
                 }
-                Refusal::fixed(ErrorCode::UnknownServerError,
-                    "the controller returned no result for this resource")
+                Refusal::fixed(
+                    ErrorCode::UnknownServerError,
+                    "the controller returned no result for this resource",
+                )
             }
             Err(error) => Refusal::new(ErrorCode::RequestTimedOut, error),
         };
@@ -121,8 +123,7 @@ fn may_cordon(change: &AlterConfigs) -> bool {
 /// A cordon that is answered as done holds: one that the controller does not go by yet is not answered so.
 fn tell_of_late_cordons(change: &AlterConfigs, result: &mut Answered) {
     if result.error_code == 0 && may_cordon(change) {
-        let why =
-            "The configuration was updated, but the controller has not applied cordoned.log.dirs to replica \
+        let why = "The configuration was updated, but the controller has not applied cordoned.log.dirs to replica \
              placement yet; retry the request.";
         *result = answer_for(change, Err(Refusal::fixed(ErrorCode::RequestTimedOut, why)));
     }
@@ -359,8 +360,7 @@ fn check_cordons(node: &Node, change: &AlterConfigs) -> Result<(), Refusal> {
     {
         return Ok(());
     }
-    let why =
-        "A controller can only remove directories from cordoned.log.dirs; send the request to the broker to \
+    let why = "A controller can only remove directories from cordoned.log.dirs; send the request to the broker to \
          add one.";
     Err(Refusal::fixed(ErrorCode::InvalidConfig, why))
 }

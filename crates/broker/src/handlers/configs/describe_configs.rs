@@ -413,7 +413,7 @@ mod tests {
         assert!(
             entry(&orders, "retention.ms")
                 .documentation
-                .is_some_and(|text| text.contains("for ever"))
+                .is_some_and(|text| text.contains("no limit"))
         );
     }
 

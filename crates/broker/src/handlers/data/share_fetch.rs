@@ -170,7 +170,9 @@ fn begin(
     let all = node.share_partitions();
     let turn = match Step::from_epoch(request.share_session_epoch) {
         Step::Open if !said.is_empty() => {
-            return Err(invalid("the first request of a share session cannot contain acknowledgements"));
+            return Err(invalid(
+                "the first request of a share session cannot contain acknowledgements",
+            ));
         }
         Step::Open => SharePartitions::open(node, &member, &context.connection)?,
         Step::Resume(epoch) => all.resume(&member, epoch)?,

@@ -98,21 +98,24 @@ impl Said {
         said: &mut Vec<Acknowledgement>,
     ) -> Result<(), Refusal> {
         let end = last.checked_add(1).filter(|_| (0..=last).contains(&first));
-        let end = end.ok_or_else(|| invalid(
-            "invalid acknowledgement batch: FirstOffset must be between 0 and LastOffset"
-        ))?;
+        let end = end.ok_or_else(|| {
+            invalid("invalid acknowledgement batch: FirstOffset must be between 0 and LastOffset")
+        })?;
         let each = match types.len() {
             1 => end - first,
             count if i64::try_from(count) == Ok(end - first) => 1,
-            _ => return Err(invalid("AcknowledgeTypes must have one entry, or one entry per offset")),
+            _ => {
+                return Err(invalid(
+                    "AcknowledgeTypes must have one entry, or one entry per offset",
+                ));
+            }
         };
         let mut start = first;
         for code in types {
             let verdict = Verdict::from_code(*code).filter(|it| *it != Verdict::Renew || self.may_renew);
-            let verdict =
-                verdict.ok_or_else(|| invalid(
-                    "the acknowledge type must be 0 to 3, or 4 when IsRenewAck is true"
-                ))?;
+            let verdict = verdict.ok_or_else(|| {
+                invalid("the acknowledge type must be 0 to 3, or 4 when IsRenewAck is true")
+            })?;
             let offsets = start..start + each;
             start = offsets.end;
             match said.last_mut() {

@@ -43,7 +43,12 @@ impl Handler for LeaveGroup {
         };
         for leaving in &request.members {
             let (member, reason) = (&*leaving.member_id, leaving.reason.as_deref());
-            tracing::debug!(group = &*request.group_id, member, reason, "member is leaving the group");
+            tracing::debug!(
+                group = &*request.group_id,
+                member,
+                reason,
+                "member is leaving the group"
+            );
         }
         let leave = coordinator::LeaveGroup {
             group: own(&request.group_id),

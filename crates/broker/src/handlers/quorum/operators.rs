@@ -1,5 +1,5 @@
 //! What our own tools ask the active controller with `DescribeQuorum`, in tagged fields: whether a node may be restarted, and
-//! what each node runs (ADR 0059).
+//! what each node runs (`docs/design/operations.md`).
 
 use std::sync::Arc;
 

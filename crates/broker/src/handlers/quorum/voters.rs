@@ -20,9 +20,15 @@ const LISTENERS_MAX: usize = 16;
 const TEXT_MAX: usize = 255;
 
 pub(super) fn check_cluster(node: &Node, cluster_id: Option<&Str>) -> Result<(), Refusal> {
-    let words =
-        |error: ErrorCode| Refusal::new(error, format!(
-            "cluster id mismatch: the id of this cluster is {}", node.cluster_id));
+    let words = |error: ErrorCode| {
+        Refusal::new(
+            error,
+            format!(
+                "cluster id mismatch: the id of this cluster is {}",
+                node.cluster_id
+            ),
+        )
+    };
     node.member.me.is_of(cluster_id).map_err(words)
 }
 
@@ -82,8 +88,7 @@ pub(in crate::handlers) async fn change(
 ) -> Result<(), Refusal> {
     let changed = node.controller.change_voters(change, ack);
     let Ok(changed) = tokio::time::timeout(timeout, changed).await else {
-        let words =
-            "timed out waiting for the voter change to commit; it commits once a majority of the new voters \
+        let words = "timed out waiting for the voter change to commit; it commits once a majority of the new voters \
              has replicated it";
         return Err(Refusal::new(ErrorCode::RequestTimedOut, words));
     };
@@ -125,11 +130,10 @@ pub(super) async fn kraft_versions(node: &Node, voter: &Voter) -> Result<RangeIn
     );
     let unreachable = |why: String| {
         let id = voter.id;
-        let words =
-            format!(
-                "the quorum leader cannot reach node {id} at {address}: {why}; check that node's \
+        let words = format!(
+            "the quorum leader cannot reach node {id} at {address}: {why}; check that node's \
                  advertised.listeners"
-            );
+        );
         Refusal::new(ErrorCode::RequestTimedOut, words)
     };
     let answer = receiver.await.unwrap_or(Err(PeerError::Stopped));

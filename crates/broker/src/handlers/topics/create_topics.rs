@@ -212,8 +212,6 @@ fn log(rights: &Rights, mode: Mode, topics: &[CreatableTopicResult]) {
         .iter()
         .filter(|topic| mode == Mode::Commit && topic.error_code == 0)
     {
-        tracing::info!(topic = &*topic.name, id = %topic.topic_id, partitions = topic.num_partitions,
-            "topic created");
         rights.did(format_args!("created topic {}", &*topic.name));
     }
 }

@@ -142,7 +142,6 @@ fn respond(rights: &Rights, (results, forbidden): Decided) -> Response {
     let result = |topic: DeletedTopic| {
         if topic.result.is_ok() {
             let name = topic.name.as_deref();
-            tracing::info!(topic = name, id = %topic.id, "topic deleted");
             rights.did(format_args!("deleted topic {}", name.unwrap_or_default()));
         }
         outcome(topic.name.as_deref(), topic.id, topic.result)

@@ -1,7 +1,8 @@
 //! `DescribeLogDirs`: the log directories of this broker and what partitions take there.
 //!
 //! - v4 (KIP-827): the room of the file systems. v5 (KIP-1066): whether a directory is cordoned.
-//! - The balancer and its commands ask by a tagged field of ours, and get three such fields instead (ADR 0056).
+//! - The balancer and its commands ask by a tagged field of ours, and get three such fields instead
+//!   (`docs/design/operations.md`).
 //! - A directory that is out of use is listed with an error and without partitions; a tagged field of ours says why, and
 //!   what is being done.
 //! - A replica that moves is listed in both directories, in the new one as a future replica with its lag.

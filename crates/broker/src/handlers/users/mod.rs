@@ -1,4 +1,4 @@
-//! How users prove who they are: their SCRAM credentials, and delegation tokens (ADR 0052).
+//! How users prove who they are: their SCRAM credentials, and delegation tokens (`docs/design/security.md`).
 //!
 //! What has to be hashed is hashed here, off the network threads; the controller decides on what is ready made.
 

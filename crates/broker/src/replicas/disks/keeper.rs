@@ -117,7 +117,9 @@ impl Keeper {
                 let (notes, path) = (&self.node.config.metadata_log_dir, &self.slot.path);
                 if let Err(error) = mounts::note_mount_point(&*self.disk, notes, (path.clone(), point)) {
                     tracing::warn!(
-                        "cannot record the mount point of log directory {}: {error}", path.display());
+                        "cannot record the mount point of log directory {}: {error}",
+                        path.display()
+                    );
                 }
             }
             self.pause(LOOK)?;
@@ -206,9 +208,10 @@ impl Keeper {
                 .clamp(backoff, backoff.saturating_mul(RETRY_MAX));
             self.give_up_in_time(failed_at);
             let meanwhile = match self.slot.is_given_up() {
-                true =>
+                true => {
                     "rebuilding its replicas in the other log directories, for partitions that have a leader \
-                     on another broker",
+                     on another broker"
+                }
                 false => "its replicas stay offline until it is back or log.dir.rebuild.delay.ms expires",
             };
             self.slot

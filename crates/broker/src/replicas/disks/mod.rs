@@ -1,4 +1,4 @@
-//! Log directories that fail, come back, are replaced or stay dead, while their broker runs (ADR 0055).
+//! Log directories that fail, come back, are replaced or stay dead, while their broker runs (`docs/design/operations.md`).
 //!
 //! Each of several has a keeper: a thread that notices the failure, takes the directory out and tries to bring it back.
 //! The table is changed on the loader's thread alone, and the controller is told by the thread of the heartbeats.

@@ -155,6 +155,10 @@ mod tests {
                 .contains("mount a disk there")
         );
         assert!(check(&[], None, "/").unwrap_err().contains("may not be mounted"));
-        assert!(check(&["t-0"], Some("/"), "/").unwrap_err().contains("contains t-0"));
+        assert!(
+            check(&["t-0"], Some("/"), "/")
+                .unwrap_err()
+                .contains("contains t-0")
+        );
     }
 }

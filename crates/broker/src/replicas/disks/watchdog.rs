@@ -17,6 +17,7 @@ use super::probe::Probe;
 use crate::dispatch::Node;
 use crate::replicas::Replicas;
 use crate::replicas::dir::HostedDir;
+use crate::replicas::log_summary::PartitionList;
 use crate::replicas::threads::{join_all, spawn};
 
 /// The ticks in `log.dir.hang.timeout.ms`.
@@ -217,14 +218,29 @@ impl Watchdog {
             dir.tell_news();
         }
         match cause {
-            Some(dir) => tracing::error!(
-                "log directory {} is hung: fsync did not complete within {} ms (log.dir.hang.timeout.ms); \
-                 this broker is requesting to be fenced and rejects clients until the disk responds; check \
-                 the disk",
-                dir.path().display(),
-                self.node.config.disks.hang_timeout.as_millis()
-            ),
+            Some(dir) => {
+                let path = dir.path().display();
+                let timeout_ms = u64::try_from(self.node.config.disks.hang_timeout.as_millis());
+                let timeout_ms = timeout_ms.unwrap_or(u64::MAX);
+                // From the metadata: a thread that hangs on the disk may hold the replicas' locks.
+                let (image, id) = (self.node.metadata.image(), self.node.config.node_id);
+                let own = image
+                    .topics
+                    .partitions()
+                    .filter(|(_, _, it)| it.replicas.contains(&id));
+                let affected =
+                    PartitionList::of(own.map(|(topic, index, _)| format!("{}-{index}", topic.name)));
+                tracing::error!(
+                    event = "log_dir_hung",
+                    %path,
+                    timeout_ms,
+                    "log directory {path} is hung: fsync did not complete within {timeout_ms} ms \
+                     (log.dir.hang.timeout.ms); this broker asks to be fenced and rejects clients until the \
+                     disk responds; affects {affected}"
+                );
+            }
             None => tracing::warn!(
+                event = "log_dir_responsive",
                 "no online log directory is hung now; this broker is serving clients again"
             ),
         }

@@ -9,7 +9,7 @@ use super::{DirLoad, Hosted, is_replica, unique};
 impl DirLoad<'_> {
     /// Whether a folder that is no replica of this broker's was one, and was taken away while the broker was down. That
     /// raises the leader's epoch: metadata with no newer one than the log's has been set back, and is not believed. Nor is
-    /// the leap of a recovered quorum: the end that it has lost may have moved the only copy here (ADR 0058).
+    /// the leap of a recovered quorum: the end that it has lost may have moved the only copy here (`docs/design/quorum.md`).
     pub(super) fn has_moved_away(&self, folder: &PartitionFolder) -> bool {
         let name = &folder.topic_partition;
         let Some(topic) = self.image.topics.by_name(&name.topic) else {

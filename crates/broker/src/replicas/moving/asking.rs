@@ -144,10 +144,17 @@ impl Replicas {
             let made = target.log_dir().make_future(name, hosted.topic_id(), unique());
             let made = made.inspect_err(|error| target.write_failed(name, error));
             let folder = made.map_err(|_| MoveRefused::DirOffline)?;
-            tracing::info!("{name}: moving from log directory {} to {}", from.display(), to.display());
+            tracing::info!(
+                "{name}: moving from log directory {} to {}",
+                from.display(),
+                to.display()
+            );
             future = Some(FutureReplica::new(target.clone(), folder));
         } else if wanted.is_some() {
-            tracing::info!("{name}: log directory move cancelled; the replica stays in {}", from.display());
+            tracing::info!(
+                "{name}: log directory move cancelled; the replica stays in {}",
+                from.display()
+            );
         }
         self.moves.asked.lock().insert(hosted.key(), (target.id(), 0));
         self.wish_for(hosted, future);

@@ -99,7 +99,9 @@ impl Replicas {
         let (partition, name) = (&it.partition, it.partition.topic_partition());
         let (MoveError::Source(cause) | MoveError::Target(cause)) = error;
         if Shortage::behind(cause) == Some(Shortage::Descriptors) {
-            return future.dir.no_descriptor(&format!("log directory move of {name}"), cause);
+            return future
+                .dir
+                .no_descriptor(&format!("log directory move of {name}"), cause);
         }
         let is_of_disk = cause.raw_os_error().is_some() && cause.kind() != io::ErrorKind::NotFound;
         match error {

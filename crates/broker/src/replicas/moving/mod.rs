@@ -1,4 +1,5 @@
-//! Replicas that move between the log directories of this broker (ADR 0054): which are to, and the threads that take turns
+//! Replicas that move between the log directories of this broker (`docs/design/operations.md`): which are
+//! to, and the threads that take turns
 //! with them.
 //!
 //! A move that waits is a folder and a few words of memory: it has no thread and no open file. A thread stays with one move

@@ -55,9 +55,9 @@ pub(in crate::replicas) fn settle(open: &OpenReplicas) -> Vec<Unfinished> {
                  directory; restore that directory, or remove it from log.dirs if it is permanently lost, \
                  and restart"
             ),
-            FutureFate::Failed(error) => tracing::error!(
-                "cannot recover future replica {path}; leaving it unchanged: {error}"
-            ),
+            FutureFate::Failed(error) => {
+                tracing::error!("cannot recover future replica {path}; leaving it unchanged: {error}")
+            }
         }
         let resumes = matches!(found.fate, FutureFate::Resumes);
         let stays = resumes || matches!(found.fate, FutureFate::Undecided | FutureFate::Failed(_));

@@ -138,9 +138,7 @@ impl Scrubber {
         }
         if let Some(Err(error)) = partition.with_files(|replica, _| replica.seal_suspect(base, now_ms())) {
             let name = partition.topic_partition();
-            tracing::warn!(
-                "{name}: segment {base} may be corrupt and cannot be rolled yet: {error}"
-            );
+            tracing::warn!("{name}: segment {base} may be corrupt and cannot be rolled yet: {error}");
         }
         let Some(sealed) = partition.sealed_segment(base) else {
             return ControlFlow::Continue(());

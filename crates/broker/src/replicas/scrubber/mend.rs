@@ -33,8 +33,9 @@ impl NotMended {
                  to offset {}, the start of the next segment",
                 findings.sealed.offsets().end
             ),
-            NotMended::Repair(RepairError::Disk(_)) =>
-                "will retry; the repair needs disk space for a copy of the segment".to_owned(),
+            NotMended::Repair(RepairError::Disk(_)) => {
+                "will retry; the repair needs disk space for a copy of the segment".to_owned()
+            }
             NotMended::NoCopy(_) | NotMended::Repair(_) => {
                 "will retry; if this persists and another broker has a healthy in-sync replica, stop this \
                  broker, delete the partition directory and restart to replicate it again"

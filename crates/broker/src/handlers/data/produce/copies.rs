@@ -1,4 +1,4 @@
-//! Topics with `mirror.source` take copies that keep their offsets, and nothing else (ADR 0067).
+//! Topics with `mirror.source` take copies that keep their offsets, and nothing else (`docs/design/replication.md`).
 
 use std::sync::Arc;
 
@@ -40,8 +40,7 @@ impl Append {
         };
         if !config.is_copy {
             // Who does not lead may not have heard of the setting either.
-            let why =
-                "cannot append mirrored records: the topic has no mirror.source (it was promoted, or is not \
+            let why = "cannot append mirrored records: the topic has no mirror.source (it was promoted, or is not \
                  a mirror topic)";
             return match partition.led_in() {
                 Some(_) => refused(data.index, Refusal::fixed(ErrorCode::PolicyViolation, why)),
