@@ -26,7 +26,7 @@ const HELP: &str = "cargo xtask CHORE
   verify --step NAME..    only these checks, such as clippy, tests or counts
   verify --quick          the linters, then the tests of the packages and pages that differ from the merge base with main
   fix                     what of that a machine can repair: fmt, clippy --fix, generated docs
-  tidy                    layers, sizes, the index of ARCHITECTURE.md, the opening of files; prints the lines of each room
+  tidy                    layers, sizes, cited paths, file headers and user-facing wording; prints the size of each area
   docs [--check]          writes docs/reference from the binary's own tables, or says whether it is current
   features                writes docs/reference/features.md alone, from what the suites found last; builds no broker
   released [--extend]     fails if a command, flag, key, metric, route or library item in tests/released is gone;
@@ -80,7 +80,7 @@ const HELP: &str = "cargo xtask CHORE
                           Flink, Spark, Kafka Connect and others, each on three nodes of which one is killed;
                           --secured runs connect-debezium and flink over TLS, SCRAM and ACLs. GRACCHUS may name a binary
   sql                     fmt, clippy and tests of sql/, then the console with that engine; builds DataFusion
-  bench [ARGS..]          every broker under the same workloads, and docs/performance.md; ARGS go to its `bench`:
+  bench [ARGS..]          every broker under the same workloads, reported under target/bench; ARGS go to its `bench`:
                           [--only REGEX] [--brokers LIST] [--repetitions N] [--minutes N] [--quick] [--publish] [--report]
                           [--excerpt FILE]
   bench client [ARGS..]   our client beside librdkafka, rdkafka, franz-go and Java's:

@@ -148,7 +148,7 @@ function Progress({ plan }: { plan: WritePlan }) {
     ...spanLines(account.rest).map((it) => `not processed, ${it}`),
     ...unwritten.map((it) => `${it.unsure ? "possibly" : "not"} written, ${it.partition}:${it.offset}: ${it.reason}`),
   ];
-  const anew = (text: string, changes: Asked) => (
+  const review = (text: string, changes: Asked) => (
     <button type="button" onClick={() => planAnew(changes)}>
       {text}
     </button>
@@ -171,13 +171,13 @@ function Progress({ plan }: { plan: WritePlan }) {
             Stop
           </button>
         )}
-        {lines && account.rest.length > 0 && anew("Review remaining messages", { cursor: cursorOf(account.rest) })}
+        {lines && account.rest.length > 0 && review("Review remaining messages", { cursor: cursorOf(account.rest) })}
         {lines &&
           unwritten.length > 0 &&
-          anew("Review failed messages", {
+          review("Review failed messages", {
             places: unwritten.map((it) => `${it.partition}:${it.offset}`).join(","),
           })}
-        {!stop && plan.beyond && anew("Skip to the next offsets", { cursor: plan.beyond })}
+        {!stop && plan.beyond && review("Skip to the next offsets", { cursor: plan.beyond })}
       </div>
     </>
   );

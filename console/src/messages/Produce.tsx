@@ -194,7 +194,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
       value: value.encoding === "null" || value === fileBytes.current ? input("text", text) : { ...value, text },
     }));
   // The partition of the original is that of its key in its topic.
-  const anew = draft.partition === first.partition ? { partition: null } : {};
+  const unpinned = draft.partition === first.partition ? { partition: null } : {};
   const actions = (
     <>
       <Checkbox label="Keep dialog open" value={stays} onChange={setStays} />
@@ -225,7 +225,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
           topic={target}
           value={draft.key}
           hasOriginal={Boolean(original)}
-          onChange={(key) => set({ key, ...anew })}
+          onChange={(key) => set({ key, ...unpinned })}
         />
         <PartField
           name="Value"

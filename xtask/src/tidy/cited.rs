@@ -57,9 +57,13 @@ pub(super) fn check(root: &Path, sources: &[Source]) -> Result<Vec<Complaint>> {
         let signature = format!("fn {test}(");
         !sources.iter().any(|source| source.text.contains(&signature))
     });
-    complaints.extend(
-        missing.map(|test| Complaint::new("cited", "docs/contributing/bad-input.md", format!("there is no test {test}"))),
-    );
+    complaints.extend(missing.map(|test| {
+        Complaint::new(
+            "cited",
+            "docs/contributing/bad-input.md",
+            format!("there is no test {test}"),
+        )
+    }));
     Ok(complaints)
 }
 

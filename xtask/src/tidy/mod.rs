@@ -9,6 +9,7 @@ mod opening;
 mod sizes;
 mod source;
 mod unrun;
+mod wording;
 
 pub(crate) use layers::{PREFIX, Package, packages};
 pub(crate) use source::Source;
@@ -48,6 +49,7 @@ fn check_tree(root: &Path, sources: &[Source]) -> Result<Vec<Complaint>> {
     complaints.extend(layers::check(&packages));
     complaints.extend(unrun::check(root, &packages, sources)?);
     complaints.extend(index::check(root)?);
+    complaints.extend(wording::check(root, sources)?);
     complaints.extend(cited::check(root, sources)?);
     let granted = exceptions::read(&root.join("xtask/tidy-exceptions.tsv"))?;
     Ok(exceptions::apply(&granted, complaints))
