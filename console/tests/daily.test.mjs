@@ -1,4 +1,4 @@
-// The short ways that docs/console-compared.md counts.
+// Shortcuts for daily tasks.
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { change, cluster, dialog, drive, fact, fill, look, onCluster, press, row, unique } from "./drive.mjs";

@@ -285,7 +285,7 @@ times_ms: Array<number>, values: Array<number>, };
 /**
  * A place that has a value for a setting.
  */
-export type Layer = { from: string, name: string, value: string | null, };
+export type Layer = { from: string, source_name: string, name: string, value: string | null, };
 
 /**
  * A part of a page that was denied or did not come; the rest is shown all the same.
@@ -536,7 +536,11 @@ value: string | null,
 /**
  * In words, such as `topic` or `built in`.
  */
-from: string, secret: boolean,
+from: string, 
+/**
+ * The same in Kafka's terms, such as `topic` or `default`.
+ */
+source_name: string, secret: boolean,
 /**
  * Whether it is set for this very owner, so that it can be unset.
  */
@@ -588,7 +592,11 @@ value: string,
 /**
  * Where it is set, in words.
  */
-from: string, };
+from: string, 
+/**
+ * The same in Kafka's terms.
+ */
+source_name: string, };
 
 /**
  * A topic with its partitions.

@@ -183,7 +183,7 @@ const THROTTLES: Column<Throttle>[] = [
   },
   { title: "Configuration key", value: (row) => row.name },
   numbers("Limit", (row) => Number(row.value), byteRate),
-  { title: "Source", value: (row) => row.from },
+  { title: "Source", value: (row) => row.source_name },
 ];
 
 function Moves({ view: { moves, throttles } }: { view: View }) {

@@ -73,12 +73,12 @@ function List({ owner, settings }: { owner: Owner; settings: Setting[] }) {
     { title: "Value", value: (row) => row.value, cell: (row) => <Value of={row} /> },
     {
       title: "Source",
-      value: (row) => row.from,
+      value: (row) => row.source_name,
       cell: (row) =>
         row.is_default ? (
-          <span className="muted">{row.from}</span>
+          <span className="muted">{row.source_name}</span>
         ) : (
-          <Badge tone={row.own ? "good" : "plain"}>{row.from}</Badge>
+          <Badge tone={row.own ? "good" : "plain"}>{row.source_name}</Badge>
         ),
     },
     buttons(150, (row) => (
@@ -150,7 +150,7 @@ function Edit({ owner, setting, onClose }: Closes & { owner: Owner; setting: Set
           <ol className="steps">
             {layers.map((layer, n) => (
               <li key={n}>
-                {layer.from}:{" "}
+                {layer.source_name}:{" "}
                 <code>
                   {layer.name}={layer.value ?? NONE}
                 </code>

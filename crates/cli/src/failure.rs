@@ -18,10 +18,12 @@ pub(crate) fn exit_code(outcome: anyhow::Result<()>) -> ExitCode {
     ExitCode::from(report(outcome.map_err(about_tls)))
 }
 
-/// What hangs up in the handshake of TLS does run: the advice to start a broker would mislead.
+/// What hangs up in the TLS handshake does run: the advice to start a broker would mislead.
 fn about_tls(error: anyhow::Error) -> anyhow::Error {
     match error.downcast_ref::<client::ClientError>() {
-        Some(client::ClientError::Unreachable(reason)) if reason.contains("handshake") && reason.contains("TLS") => {
+        Some(client::ClientError::Unreachable(reason))
+            if reason.contains("handshake") && reason.contains("TLS") =>
+        {
             anyhow::anyhow!(
                 "no broker is reachable: {reason}\n  hint: for a listener without TLS, set \
                  security.protocol=PLAINTEXT or SASL_PLAINTEXT; or specify another listener with -b"
@@ -68,7 +70,9 @@ fn hint(error: &anyhow::Error) -> Option<&'static str> {
         return Some("start a broker with `gracchus dev`, or specify another with -b");
     }
     if matches!(client_error, client::ClientError::UnsupportedApi { .. }) {
-        return Some("the broker does not support this API; see README.md for what this version of Gracchus supports");
+        return Some(
+            "the broker does not support this API; see README.md for what this version of Gracchus supports",
+        );
     }
     if matches!(client_error, client::ClientError::Authentication { .. }) {
         return Some(
@@ -86,14 +90,16 @@ fn hint(error: &anyhow::Error) -> Option<&'static str> {
         ErrorCode::DelegationTokenAuthDisabled => {
             Some("delegation tokens require delegation.token.secret.key on every node")
         }
-        ErrorCode::DelegationTokenRequestNotAllowed => {
-            Some("token requests require an authenticated connection that does not itself use a delegation \
-                 token")
-        }
+        ErrorCode::DelegationTokenRequestNotAllowed => Some(
+            "token requests require an authenticated connection that does not itself use a delegation \
+                 token",
+        ),
         ErrorCode::UnknownTopicOrPartition => Some("list topics with `gracchus topic list`"),
         ErrorCode::TopicAlreadyExists => Some("add --if-not-exists to succeed if the topic already exists"),
         ErrorCode::NonEmptyGroup => Some("stop the group's members first"),
-        ErrorCode::InvalidReplicationFactor => Some("the replication factor cannot exceed the number of brokers"),
+        ErrorCode::InvalidReplicationFactor => {
+            Some("the replication factor cannot exceed the number of brokers")
+        }
         ErrorCode::UnknownMemberId | ErrorCode::RebalanceInProgress => {
             Some("a group's offsets can be reset only while it has no active members")
         }
@@ -108,7 +114,7 @@ mod tests {
     #[test]
     fn only_where_nobody_listens_a_broker_is_to_be_started() {
         let told = |reason: &str| about_tls(client::ClientError::Unreachable(reason.into()).into());
-        let plain = told("the peer closed the connection during the handshake of TLS");
+        let plain = told("the peer closed the connection during the TLS handshake");
         let text = plain.to_string();
         assert!(text.contains("=PLAINTEXT") && !text.contains("running"), "{text}");
         assert_eq!(hint(&plain), None);

@@ -15,7 +15,9 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     for (name, outcome) in client.create_topics(&[orders], CreateMode::Create).await? {
         match outcome {
             Ok(id) => println!("created topic {name} with id {id}"),
-            Err(error) if error.code == ErrorCode::TopicAlreadyExists => println!("topic {name} already exists"),
+            Err(error) if error.code == ErrorCode::TopicAlreadyExists => {
+                println!("topic {name} already exists")
+            }
             Err(error) => return Err(error.into()),
         }
     }
@@ -24,7 +26,10 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let groups = client.list_groups(&[], &[]).await?;
     for group in groups.iter().filter(|group| group.protocol_type == "consumer") {
         for (partition, committed) in client.committed_offsets(&group.id).await? {
-            println!("group {} is at offset {} in {partition}", group.id, committed.offset);
+            println!(
+                "group {} is at offset {} in {partition}",
+                group.id, committed.offset
+            );
         }
     }
     Ok(())

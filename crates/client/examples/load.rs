@@ -93,7 +93,9 @@ impl Load {
         }
         while let Some(line) = tokio::task::spawn_blocking(|| std::io::stdin().lines().next()).await? {
             let line = line?;
-            let (records, rate) = line.split_once(' ').ok_or("expected RECORDS RATE for each round")?;
+            let (records, rate) = line
+                .split_once(' ')
+                .ok_or("expected RECORDS RATE for each round")?;
             let records = records.parse()?;
             let told = match work {
                 "produce" => self.produce(&producer, records).await?,

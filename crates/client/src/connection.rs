@@ -189,10 +189,9 @@ impl From<RequestError> for ClientError {
                 after,
             },
             RequestError::UnsupportedApi { address, api } => ClientError::UnsupportedApi { address, api },
-            RequestError::Refused { address, code } => ClientError::broker(
-                format!("ApiVersions at {address}"),
-                BrokerError::from(code),
-            ),
+            RequestError::Refused { address, code } => {
+                ClientError::broker(format!("ApiVersions at {address}"), BrokerError::from(code))
+            }
             RequestError::Malformed { api, error } => ClientError::malformed(api, &error),
             RequestError::Unencodable { api, error } => ClientError::Unencodable { api, error },
         }

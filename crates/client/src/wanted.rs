@@ -33,10 +33,9 @@ pub(crate) async fn tls(address: &str) -> Option<ClientError> {
     let first = timeout(PATIENCE, asking).await.ok()??;
     (first == ALERT).then(|| ClientError::Authentication {
         address: address.into(),
-        reason:
-            "the listener requires TLS; set security.protocol to SSL or SASL_SSL, and \
+        reason: "the listener requires TLS; set security.protocol to SSL or SASL_SSL, and \
              ssl.truststore.location"
-                .into(),
+            .into(),
     })
 }
 

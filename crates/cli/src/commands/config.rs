@@ -84,10 +84,7 @@ fn report(path: Option<&Path>, given: &Given, review: &Review) -> String {
         say(unknown.to_string());
     }
     if !review.idle.is_empty() {
-        say(format!(
-            "no effect in this version: {}",
-            review.idle.join(", ")
-        ));
+        say(format!("no effect in this version: {}", review.idle.join(", ")));
     }
     review.doubtful.iter().cloned().for_each(&mut say);
     for lonely in &review.lonely {

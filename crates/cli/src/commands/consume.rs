@@ -170,7 +170,9 @@ pub(crate) async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
     match tally.ended {
         // Who set no end could reach none.
         Ended::Stopped(code) if limits.max.is_some() || limits.ends.is_some() => Err(Exit(code).into()),
-        Ended::Done if !offline.is_empty() => anyhow::bail!("some partitions were not read: {}", offline.join("; ")),
+        Ended::Done if !offline.is_empty() => {
+            anyhow::bail!("some partitions were not read: {}", offline.join("; "))
+        }
         Ended::Done if tally.records == 0 && limits.ends.is_some() => {
             args.say_that_nothing_is_there(filter.seen.records);
             Ok(())
@@ -197,9 +199,9 @@ pub(crate) async fn close(consumer: Consumer, outcome: &anyhow::Result<Tally>) -
     match tokio::time::timeout(patience, consumer.close()).await {
         Ok(closed) => Ok(closed?),
         Err(_) if matches!(outcome, Ok(tally) if tally.records == 0) => Ok(()),
-        Err(_) => anyhow::bail!(
-            "timed out committing the group's offsets; some records will be consumed again"
-        ),
+        Err(_) => {
+            anyhow::bail!("timed out committing the group's offsets; some records will be consumed again")
+        }
     }
 }
 
@@ -310,7 +312,10 @@ impl ConsumeArgs {
                 .collect();
             let found = |wanted: &&i32| chosen.iter().any(|partition| partition.partition == **wanted);
             if let Some(missing) = self.partition.iter().find(|wanted| !found(wanted)) {
-                anyhow::bail!("partition {topic}-{missing} does not exist (partition count: {})", all.len());
+                anyhow::bail!(
+                    "partition {topic}-{missing} does not exist (partition count: {})",
+                    all.len()
+                );
             }
             partitions.extend(chosen);
         }
@@ -379,7 +384,9 @@ impl ConsumeArgs {
                 );
                 return;
             }
-            eprintln!("waiting for new records in {topics} (use -f to read existing records); press Ctrl-C to stop");
+            eprintln!(
+                "waiting for new records in {topics} (use -f to read existing records); press Ctrl-C to stop"
+            );
         }
     }
 }

@@ -382,9 +382,7 @@ impl DevArgs {
                  (0 picks a free port)"
             ),
             BindError::Resolve { error, .. } => {
-                anyhow::anyhow!(
-                    "cannot resolve {host} ({error}); specify a local address with --host"
-                )
+                anyhow::anyhow!("cannot resolve {host} ({error}); specify a local address with --host")
             }
             BindError::Forbidden { .. } => {
                 anyhow::anyhow!(
@@ -718,8 +716,14 @@ mod tests {
     #[test]
     fn what_cannot_be_combined_is_refused_with_what_to_do() {
         let refused = [
-            (&["-d", "x", "--override", "log.dirs=y"][..], "cannot be used with --override"),
-            (&["-d", "x", "--override", "log.dir=y"], "cannot be used with --override"),
+            (
+                &["-d", "x", "--override", "log.dirs=y"][..],
+                "cannot be used with --override",
+            ),
+            (
+                &["-d", "x", "--override", "log.dir=y"],
+                "cannot be used with --override",
+            ),
             (
                 &["-p", "1", "--override", "listeners=PLAINTEXT://:2"],
                 "cannot be used with --override",

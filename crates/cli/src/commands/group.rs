@@ -205,8 +205,10 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
     let (known, offsets) = keeping.offsets(&client, group).await?;
     let meant = keeping.within(known, &scope)?;
     if meant.is_empty() {
-        anyhow::bail!("group {group} has no committed offsets for these partitions; see `gracchus group describe \
-             {group}`");
+        anyhow::bail!(
+            "group {group} has no committed offsets for these partitions; see `gracchus group describe \
+             {group}`"
+        );
     }
     let mut outcomes = BTreeMap::new();
     if args.execute {
@@ -275,7 +277,11 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
         "TOPIC",
         "PARTITION",
         "OLD OFFSET",
-        if args.execute { "NEW OFFSET" } else { "PLANNED OFFSET" },
+        if args.execute {
+            "NEW OFFSET"
+        } else {
+            "PLANNED OFFSET"
+        },
     ];
     output::found(args.cluster.output, &columns, rows.collect(), &json!(moves))?;
     match (args.execute, needs_yes) {
@@ -289,7 +295,9 @@ async fn reset(args: ResetArgs) -> anyhow::Result<()> {
 /// Asks whether a group is to be moved to where it can hardly be meant to go.
 fn confirm(group: &str) -> anyhow::Result<()> {
     if !io::stdin().is_terminal() {
-        anyhow::bail!("offsets of group {group} were not reset (see the note above); add --yes to reset them anyway");
+        anyhow::bail!(
+            "offsets of group {group} were not reset (see the note above); add --yes to reset them anyway"
+        );
     }
     let is_confirmed = super::confirm::ask(&format!("reset the offsets of group {group} anyway?"))?;
     anyhow::ensure!(is_confirmed, "offsets of group {group} were not reset");
@@ -311,7 +319,10 @@ fn share(member: &GroupMember) -> String {
     let held = &member.assignment.partitions;
     match member.target.as_ref().map(|target| &target.partitions) {
         _ if member.assignment.epoch == Some(AWAY) => {
-            format!("{} (static member left; assigned until its session expires)", held.len())
+            format!(
+                "{} (static member left; assigned until its session expires)",
+                held.len()
+            )
         }
         Some(target) if target != held => format!("{} (target: {})", held.len(), target.len()),
         _ => held.len().to_string(),

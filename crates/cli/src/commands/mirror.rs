@@ -162,7 +162,10 @@ pub(crate) async fn run(command: MirrorCommand) -> anyhow::Result<()> {
             let target = args.cluster.connect.client().await?;
             let topics = mirror::promote_without_source(&target, &selection).await?;
             let topics: Vec<&str> = topics.iter().map(|name| &**name).collect();
-            anyhow::ensure!(!topics.is_empty(), "no selected topic is a mirror topic on the target");
+            anyhow::ensure!(
+                !topics.is_empty(),
+                "no selected topic is a mirror topic on the target"
+            );
             let sentence = format!("Promoted without contacting the source: {}.", topics.join(", "));
             output::done(args.cluster.output, &sentence, &json!({ "promoted": topics }))
         }

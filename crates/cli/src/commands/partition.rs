@@ -100,7 +100,10 @@ pub(crate) async fn selected(client: &Client, named: &[Selected]) -> anyhow::Res
             "topic {topic} does not exist; list topics with `gracchus topic list`"
         );
         for partition in only.iter().flat_map(|chosen| &chosen.0) {
-            anyhow::ensure!(found.contains_key(partition), "partition {partition} does not exist");
+            anyhow::ensure!(
+                found.contains_key(partition),
+                "partition {partition} does not exist"
+            );
         }
     }
     found.retain(|partition, _| {
@@ -166,10 +169,7 @@ impl Elections {
             lines.push(format!("elected leaders for: {}", self.elected.join(", ")));
         }
         if !self.not_needed.is_empty() {
-            lines.push(format!(
-                "election not needed for: {}",
-                self.not_needed.join(", ")
-            ));
+            lines.push(format!("election not needed for: {}", self.not_needed.join(", ")));
         }
         lines.extend(
             self.failed

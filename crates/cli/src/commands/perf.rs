@@ -288,9 +288,10 @@ impl ProduceArgs {
         };
         tally.bar.clear();
         if throughput.records == 0 && load.records > 0 {
-            let failed = tally
-                .failure
-                .map_or_else(|| anyhow::anyhow!("no response from the broker"), anyhow::Error::from);
+            let failed = tally.failure.map_or_else(
+                || anyhow::anyhow!("no response from the broker"),
+                anyhow::Error::from,
+            );
             return Err(failed.context("nothing was measured: no record was written"));
         }
         self.tell(throughput, &tally)?;

@@ -164,8 +164,7 @@ impl ProduceArgs {
             make_transactional(config, "gracchus-produce-")?;
         }
         if config.transactional_id.is_some() && self.resume.is_some() {
-            let why =
-                "--resume cannot be used with transactional.id: a transaction is all or nothing";
+            let why = "--resume cannot be used with transactional.id: a transaction is all or nothing";
             return Err(Usage(why.to_owned()).into());
         }
         Ok(config.transactional_id.clone())
@@ -360,9 +359,7 @@ pub(crate) async fn topic_to_write(client: &Client, name: &str) -> anyhow::Resul
              (auto.create.topics.enable); create it with `gracchus topic create {name}`"
         ),
         Err(error) if error.code() == Some(ErrorCode::TopicAlreadyExists) => {
-            anyhow::bail!(
-                "topic {name} has no available leader; see `gracchus topic describe {name}`"
-            )
+            anyhow::bail!("topic {name} has no available leader; see `gracchus topic describe {name}`")
         }
         Err(error) => Err(anyhow::Error::from(error).context(format!(
             "topic {name} does not exist and cannot be created with the broker's num.partitions and \

@@ -284,9 +284,7 @@ impl ProgressFile {
         let value: Value = serde_json::from_str(&text).unwrap_or_default();
         let kept = Way::from_json(&value).zip(value.get("written").and_then(Progress::from_json));
         let (way, progress) = kept.with_context(|| {
-            format!(
-                "{name} is not a progress file that this version can read; specify another file"
-            )
+            format!("{name} is not a progress file that this version can read; specify another file")
         })?;
         file.way
             .check(&way)

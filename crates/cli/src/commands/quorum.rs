@@ -55,7 +55,10 @@ fn page(quorum: &Quorum, now_ms: i64) -> String {
         ]
     };
     let rows = quorum.replicas.iter().map(row).collect();
-    let table = output::table(&["NODE", "ROLE", "END OFFSET", "LAG", "CAUGHT UP", "ADDRESS"], rows);
+    let table = output::table(
+        &["NODE", "ROLE", "END OFFSET", "LAG", "CAUGHT UP", "ADDRESS"],
+        rows,
+    );
     format!(
         "leader {}, epoch {}, high watermark {}\n{table}",
         quorum.leader, quorum.leader_epoch, quorum.high_watermark

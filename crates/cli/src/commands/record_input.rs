@@ -295,8 +295,14 @@ mod tests {
                 r#"{"value": "v", "partition": 4}"#,
                 "t-4 does not exist (partition count: 4)",
             ),
-            (r#"{"value": "v", "partition": -1}"#, "must be a non-negative integer"),
-            (r#"{"value": "v", "timestamp": 1.5}"#, "must be a non-negative integer"),
+            (
+                r#"{"value": "v", "partition": -1}"#,
+                "must be a non-negative integer",
+            ),
+            (
+                r#"{"value": "v", "timestamp": 1.5}"#,
+                "must be a non-negative integer",
+            ),
             (
                 r#"{"value": "v", "headers": [{"value": "x"}]}"#,
                 "a header needs a `key`",

@@ -72,7 +72,11 @@ fn recover(args: &RecoverArgs, survivors: &[Survivor]) -> anyhow::Result<()> {
     // The voter first: from then on it has all that the source has, should this command have to be given again.
     let mut done = Vec::new();
     for voter in here().filter(is_voter) {
-        done.push(told(voter, "is now the only voter", voter.lead(&recovery, now_ms())?));
+        done.push(told(
+            voter,
+            "is now the only voter",
+            voter.lead(&recovery, now_ms())?,
+        ));
     }
     for other in here().filter(|survivor| !is_voter(survivor)) {
         done.push(told(other, "has joined", other.join(generation, now_ms())?));
@@ -172,12 +176,17 @@ fn consequences(recovery: &Recovery, survivors: &[Survivor]) -> String {
     let (source, from, voter) = (recovery.source, generation.from, generation.voter.id);
     let mut lines = vec![
         format!("node {voter} becomes the only voter; all other nodes stay fenced until they join"),
-        format!("the log of node {source} is treated as committed up to offset {}", from.offset),
+        format!(
+            "the log of node {source} is treated as committed up to offset {}",
+            from.offset
+        ),
         "later changes that only the lost controllers had are lost: new topics, configurations, users, \
          ACLs, leader changes"
             .to_owned(),
-        format!("epochs advance by {EPOCH_LEAP}, and producer ids and broker epochs also skip ahead, so that \
-             none is reused"),
+        format!(
+            "epochs advance by {EPOCH_LEAP}, and producer ids and broker epochs also skip ahead, so that \
+             none is reused"
+        ),
     ];
     let copies = || survivors.iter().map(|survivor| &survivor.copy);
     let newest = copies().map(|copy: &LogCopy| copy.epoch).max();

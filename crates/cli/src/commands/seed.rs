@@ -189,11 +189,11 @@ mod tests {
         for (text, words) in [
             ("{\"topic\": \"a\"}\nnothing", "line 2: not a JSON object"),
             ("{\"value\": \"v\"}", "line 1: missing field `topic`"),
-            ("{\"topic\": \"a\", \"partitions\": 0}", "must be a positive integer"),
             (
-                "{\"topic\": \"a\", \"replicas\": 1}",
-                "unknown field `replicas`",
+                "{\"topic\": \"a\", \"partitions\": 0}",
+                "must be a positive integer",
             ),
+            ("{\"topic\": \"a\", \"replicas\": 1}", "unknown field `replicas`"),
             ("{\"topic\": \"a\", \"value\": 1}", "must be a string"),
         ] {
             let error = Seed::parse(text).unwrap_err();

@@ -131,7 +131,7 @@ pub(super) async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
         vec![
             entry.name.clone(),
             shown(entry.value.as_deref(), entry.is_sensitive),
-            entry.source.words().to_owned(),
+            entry.source.label().to_owned(),
         ]
     });
     let values = entries.iter().map(|entry| json!(view(entry, &resource)));
@@ -295,9 +295,7 @@ pub(super) async fn explain(args: ExplainArgs) -> anyhow::Result<()> {
     };
     if keys.is_empty() && entry.is_none() {
         let whose = resource.map_or_else(String::new, |resource| format!(" for {resource}"));
-        anyhow::bail!(
-            "unknown configuration key {name}{whose}; see docs/reference/configuration.md"
-        );
+        anyhow::bail!("unknown configuration key {name}{whose}; see docs/reference/configuration.md");
     }
     let page = explanation(name, &keys, resource.as_ref(), entry.as_ref());
     let json = explanation_json(name, &keys, entry.as_ref());
@@ -320,7 +318,7 @@ fn explanation(
     if let Some(entry) = entry.filter(|entry| !entry.synonyms.is_empty()) {
         let row = |it: &client::ConfigSynonym| {
             let value = shown(it.value.as_deref(), entry.is_sensitive);
-            vec![it.source.words().to_owned(), it.name.clone(), value]
+            vec![it.source.label().to_owned(), it.name.clone(), value]
         };
         let rows = entry.synonyms.iter().map(row).collect();
         text += "\nprecedence, highest first:\n";
@@ -354,18 +352,25 @@ fn does(key: &ConfigKey) -> String {
 }
 
 fn kind(key: &ConfigKey) -> String {
+    format!("{}, {}", scope(key).0, type_name(key))
+}
+
+/// The name of a key's scope, and its spelling in the JSON field `of`, which programs may compare.
+fn scope(key: &ConfigKey) -> (&'static str, &'static str) {
     use model::config::Scope;
-    let whose = match key.scope {
-        Scope::Broker => "broker",
-        Scope::Topic => "topic",
-        Scope::Group => "group",
-        Scope::ClientMetrics => "client metrics",
-    };
-    let kind = match key.kind {
+    match key.scope {
+        Scope::Broker => ("broker", "a broker's"),
+        Scope::Topic => ("topic", "a topic's"),
+        Scope::Group => ("group", "a group's"),
+        Scope::ClientMetrics => ("client metrics", "client metrics'"),
+    }
+}
+
+fn type_name(key: &ConfigKey) -> &'static str {
+    match key.kind {
         Kind::Password => "secret",
         kind => kind.name(),
-    };
-    format!("{whose}, {kind}")
+    }
 }
 
 /// How it changes, and from when on a change holds.
@@ -382,7 +387,9 @@ fn changes(key: &ConfigKey) -> &'static str {
 fn explanation_json(name: &str, keys: &[&ConfigKey], entry: Option<&ConfigEntry>) -> Value {
     let known = keys.iter().map(|key| {
         json!({
-            "of": kind(key),
+            "of": format!("{}, {}", scope(key).1, type_name(key)),
+            "scope": scope(key).0,
+            "type": type_name(key),
             "does": does(key),
             "takes": key.expected(),
             "built_in": key.default,
@@ -392,11 +399,12 @@ fn explanation_json(name: &str, keys: &[&ConfigKey], entry: Option<&ConfigEntry>
         })
     });
     let layers = entry.iter().flat_map(|entry| &entry.synonyms);
-    let layers = layers.map(|it| json!({ "from": it.source.words(), "name": it.name, "value": it.value }));
+    let layers = layers.map(|it| json!({ "from": it.source.words(), "source_name": it.source.label(), "name": it.name, "value": it.value }));
     json!({
         "name": name,
         "value": entry.and_then(|entry| entry.value.as_deref()),
         "from": entry.map(|entry| entry.source.words()),
+        "source_name": entry.map(|entry| entry.source.label()),
         "layers": layers.collect::<Vec<_>>(),
         "keys": known.collect::<Vec<_>>(),
     })
@@ -452,14 +460,14 @@ mod tests {
 retention.ms of topic t is 7
 
 retention.ms (topic, long)
-  How long records are kept; -1 keeps them for ever.
-  valid values: a whole number from -1 to 9223372036854775807; default: 604800000
+  How long records are retained before old segments are deleted. -1 means no limit.
+  valid values: an integer from -1 to 9223372036854775807; default: 604800000
   dynamic; no restart needed
 
 precedence, highest first:
-SOURCE     KEY                   VALUE
-topic      retention.ms          7
-built in   log.retention.hours   168
+SOURCE    KEY                   VALUE
+topic     retention.ms          7
+default   log.retention.hours   168
 ";
         assert_eq!(text, expected);
     }

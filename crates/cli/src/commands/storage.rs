@@ -292,10 +292,7 @@ mod tests {
             left: Vec::new(),
             lacking: Vec::new(),
         };
-        assert_eq!(
-            report(&repairs),
-            "/data: clean shutdown; nothing to recover\n"
-        );
+        assert_eq!(report(&repairs), "/data: clean shutdown; nothing to recover\n");
         repairs.shutdown = Shutdown::Unclean;
         (repairs.logs, repairs.cut_bytes, repairs.replayed_bytes) = (3, 70, 500);
         repairs.left.push("t-0 is offline".to_owned());

@@ -119,7 +119,9 @@ async fn find(client: &Client, id: &str) -> anyhow::Result<DelegationToken> {
     let tokens = client.describe_tokens(&[]).await?;
     let found = tokens.into_iter().find(|token| token.id == id);
     found.ok_or_else(|| {
-        anyhow::anyhow!("token {id} does not exist, or you are not authorized to describe it; see `gracchus token list`")
+        anyhow::anyhow!(
+            "token {id} does not exist, or you are not authorized to describe it; see `gracchus token list`"
+        )
     })
 }
 

@@ -232,11 +232,7 @@ fn page(releases: &Releases) -> String {
     let row = |node: &NodeRelease| {
         vec![
             node.id.to_string(),
-            format!(
-                "{}{}",
-                role(node),
-                if node.is_fenced { " (fenced)" } else { "" }
-            ),
+            format!("{}{}", role(node), if node.is_fenced { " (fenced)" } else { "" }),
             node.version
                 .clone()
                 .unwrap_or_else(|| "earlier, or Apache Kafka".to_owned()),
@@ -251,7 +247,9 @@ fn page(releases: &Releases) -> String {
     page += match (format, can_undo(releases)) {
         (0, _) => "any version that supports these levels can start on the same disks\n",
         (_, true) => "earlier versions cannot start; run `gracchus upgrade undo` to allow a rollback\n",
-        (_, false) => "earlier versions cannot start, and this cannot be undone because the quorum was recovered\n",
+        (_, false) => {
+            "earlier versions cannot start, and this cannot be undone because the quorum was recovered\n"
+        }
     };
     let steps = steps(releases);
     page += match steps.is_empty() {

@@ -24,8 +24,12 @@ struct Place {
 /// The batches of the log that an index belongs to.
 fn batches_of(disk: &dyn Disk, index: &Path) -> anyhow::Result<Vec<Place>> {
     let log = index.with_extension("log");
-    let reader = SegmentReader::open(disk, &log)
-        .with_context(|| format!("cannot open {}, which is needed to verify its index", log.display()))?;
+    let reader = SegmentReader::open(disk, &log).with_context(|| {
+        format!(
+            "cannot open {}, which is needed to verify its index",
+            log.display()
+        )
+    })?;
     let mut reached = i64::MIN;
     let sound = reader.map_while(Result::ok).map(|stored| {
         let last_offset = stored.entry.last_offset().0;

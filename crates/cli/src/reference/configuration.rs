@@ -41,11 +41,7 @@ pub(super) fn page() -> String {
     );
     chapter_of(&mut page, "Topics", topic_keys());
     chapter_of(&mut page, "Groups", group_keys());
-    chapter_of(
-        &mut page,
-        "Client metrics subscriptions",
-        client_metrics_keys(),
-    );
+    chapter_of(&mut page, "Client metrics subscriptions", client_metrics_keys());
     page
 }
 

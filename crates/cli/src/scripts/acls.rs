@@ -57,7 +57,10 @@ const FLAGS: &[Flag] = &[
         "idempotent",
         "With --producer: also IdempotentWrite on the cluster.",
     ),
-    flag("list", "List the ACLs of the given resources, or of all resources."),
+    flag(
+        "list",
+        "List the ACLs of the given resources, or of all resources.",
+    ),
     option(
         "operation",
         "String",

@@ -34,11 +34,7 @@ const FLAGS: &[Flag] = &[
         "String: k1=v1,k2=v2",
         "Client selectors, such as client_id=REGEX.",
     ),
-    option(
-        "metrics",
-        "String: m1,m2",
-        "Metric name prefixes; * for all.",
-    ),
+    option("metrics", "String: m1,m2", "Metric name prefixes; * for all."),
     option("name", "String: name", "Subscription name."),
 ];
 

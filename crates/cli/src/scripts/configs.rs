@@ -38,7 +38,10 @@ const FLAGS: &[Flag] = &[
         "String: file",
         "Java properties file of configurations to set.",
     ),
-    flag("all", "With --describe: include static and default configurations."),
+    flag(
+        "all",
+        "With --describe: include static and default configurations.",
+    ),
     flag("alter", "Alter the configuration of an entity."),
     option("broker", "String: id", "Broker id."),
     flag("broker-defaults", "The cluster-wide default for brokers."),
@@ -51,7 +54,10 @@ const FLAGS: &[Flag] = &[
         "Client metrics subscription name.",
     ),
     option("delete-config", "String: k1,k2", "Configuration keys to delete."),
-    flag("describe", "Describe the configuration of an entity, or of all entities of a type."),
+    flag(
+        "describe",
+        "Describe the configuration of an entity, or of all entities of a type.",
+    ),
     flag(
         "entity-default",
         "Select the default entity of brokers, users, clients or ips, instead of a name.",

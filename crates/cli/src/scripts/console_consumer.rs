@@ -26,11 +26,7 @@ pub(super) const SCRIPT: Script = Script {
 /// Flags that `kafka-console-share-consumer` has too.
 pub(super) const OF_CONSOLES: &[Flag] = &[
     BOOTSTRAP_SERVER,
-    option(
-        "command-config",
-        "String: file",
-        "Consumer configuration file.",
-    ),
+    option("command-config", "String: file", "Consumer configuration file."),
     option(
         "command-property",
         "String: key=value",

@@ -35,11 +35,7 @@ const FLAGS: &[Flag] = &[
         "Batch size in bytes (default: 16384).",
     ),
     BOOTSTRAP_SERVER,
-    option(
-        "command-config",
-        "String: file",
-        "Producer configuration file.",
-    ),
+    option("command-config", "String: file", "Producer configuration file."),
     option(
         "command-property",
         "String: key=value",
@@ -95,11 +91,7 @@ const FLAGS: &[Flag] = &[
         "String: key=value",
         "(DEPRECATED) Use --reader-property instead.",
     ),
-    option(
-        "reader-config",
-        "String: file",
-        "Line reader configuration file.",
-    ),
+    option("reader-config", "String: file", "Line reader configuration file."),
     option(
         "reader-property",
         "String: key=value",
@@ -126,7 +118,10 @@ const FLAGS: &[Flag] = &[
         "Integer: bytes",
         "Accepted for compatibility; the kernel sizes socket buffers.",
     ),
-    flag("sync", "Wait for each record to be acknowledged before sending the next."),
+    flag(
+        "sync",
+        "Wait for each record to be acknowledged before sending the next.",
+    ),
     option(
         "timeout",
         "Long: ms",

@@ -29,7 +29,10 @@ pub(super) const SCRIPT: Script = Script {
 /// Flags of the scripts of all kinds of groups.
 pub(super) const OF_GROUPS: &[Flag] = &[
     flag("delete", "Delete groups."),
-    flag("dry-run", "With --reset-offsets: show the new offsets without committing them."),
+    flag(
+        "dry-run",
+        "With --reset-offsets: show the new offsets without committing them.",
+    ),
     flag("execute", "With --reset-offsets: commit the new offsets."),
     flag(
         "export",
@@ -58,7 +61,10 @@ pub(super) const OF_READERS: &[Flag] = &[
         "all-topics",
         "With --reset-offsets: all topics for which the group has committed offsets.",
     ),
-    flag("describe", "Describe the offsets and lag, members or state of groups."),
+    flag(
+        "describe",
+        "Describe the offsets and lag, members or state of groups.",
+    ),
     option(
         "from-file",
         "String: path to CSV file",
@@ -75,13 +81,13 @@ pub(super) const OF_READERS: &[Flag] = &[
 
 const FLAGS: &[Flag] = &[
     flag("all-groups", "All groups."),
-    option("by-duration", "String: PnDTnHnMnS", "Reset offsets to this duration before now."),
-    flag("delete-offsets", "Delete a group's offsets for the given topics."),
     option(
-        "group",
-        "String: consumer group",
-        "Group id. Repeatable.",
+        "by-duration",
+        "String: PnDTnHnMnS",
+        "Reset offsets to this duration before now.",
     ),
+    flag("delete-offsets", "Delete a group's offsets for the given topics."),
+    option("group", "String: consumer group", "Group id. Repeatable."),
     flag("list", "List groups."),
     option(
         "shift-by",

@@ -52,7 +52,11 @@ const FLAGS: &[Flag] = &[
         "Long",
         "Renewal period in milliseconds from now; -1 uses the cluster's default.",
     ),
-    optional(RENEWER, "String", "Additional principal that may renew the token, as User:name."),
+    optional(
+        RENEWER,
+        "String",
+        "Additional principal that may renew the token, as User:name.",
+    ),
 ];
 
 fn run(parsed: &Parsed) -> anyhow::Result<()> {

@@ -64,8 +64,8 @@ fn in_json(text: &[u8]) -> anyhow::Result<BTreeMap<TopicPartition, RecordsToDele
             let partition = TopicPartition::new(item.get("topic")?.as_str()?, partition);
             Some((partition, item.get("offset")?.as_i64()?))
         };
-        let (partition, offset) =
-            entry().with_context(|| format!("invalid entry `{item}`: expected topic, partition and offset"))?;
+        let (partition, offset) = entry()
+            .with_context(|| format!("invalid entry `{item}`: expected topic, partition and offset"))?;
         let which = match offset {
             -1 => RecordsToDelete::All,
             offset => RecordsToDelete::Before(offset),

@@ -14,10 +14,7 @@ pub(super) const SCRIPT: Script = Script {
 };
 
 const FLAGS: &[Flag] = &[
-    flag(
-        "cluster-metadata-decoder",
-        "Decode records as cluster metadata.",
-    ),
+    flag("cluster-metadata-decoder", "Decode records as cluster metadata."),
     flag("deep-iteration", "Print records as well as batches."),
     option(
         "files",
@@ -43,10 +40,7 @@ const FLAGS: &[Flag] = &[
         "Integer: size",
         "Accepted for compatibility; messages of any size are read.",
     ),
-    flag(
-        "offsets-decoder",
-        "Decode records as __consumer_offsets data.",
-    ),
+    flag("offsets-decoder", "Decode records as __consumer_offsets data."),
     flag("print-data-log", "Print keys and values."),
     flag(
         "remote-log-metadata-decoder",

@@ -60,11 +60,7 @@ const FLAGS: &[Flag] = &[
         "Integer: bytes",
         "Size of each key; 0 for no key (default: 0).",
     ),
-    option(
-        "record-size",
-        "Integer: bytes",
-        "REQUIRED: Size of each value.",
-    ),
+    option("record-size", "Integer: bytes", "REQUIRED: Size of each value."),
     option(
         "topic",
         "String: topic-name",

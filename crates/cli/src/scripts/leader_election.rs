@@ -25,7 +25,10 @@ const FLAGS: &[Flag] = &[
         "String: config file",
         "(DEPRECATED) Use --command-config instead.",
     ),
-    flag("all-topic-partitions", "Run the election for all eligible partitions."),
+    flag(
+        "all-topic-partitions",
+        "Run the election for all eligible partitions.",
+    ),
     option(
         "bootstrap-server",
         "String: host:port",

@@ -41,7 +41,8 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
     };
     let topics: BTreeSet<&str> = items("topic-list").collect();
     let named: Result<BTreeSet<i32>, _> = items("broker-list").map(str::parse).collect();
-    let named = named.map_err(|_| Misuse::plain("--broker-list must be a list of broker ids, such as 1,2,3"))?;
+    let named =
+        named.map_err(|_| Misuse::plain("--broker-list must be a list of broker ids, such as 1,2,3"))?;
     ask(parsed, async |client| {
         let nodes = client.describe_cluster().await?.nodes;
         let all: BTreeSet<i32> = nodes

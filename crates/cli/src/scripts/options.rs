@@ -21,11 +21,8 @@ pub(crate) const BOOTSTRAP_SERVER: Flag = option(
     "String: server to connect to",
     "REQUIRED: Bootstrap brokers, as a comma-separated list of host:port.",
 );
-pub(crate) const COMMAND_CONFIG: Flag = option(
-    "command-config",
-    "String: file",
-    "Client configuration file.",
-);
+pub(crate) const COMMAND_CONFIG: Flag =
+    option("command-config", "String: file", "Client configuration file.");
 
 /// Flags that Kafka has removed from several scripts, and that tutorials still use.
 pub(crate) const BROKER_LIST: Flag = replaced("broker-list", "bootstrap-server");

@@ -60,11 +60,7 @@ const FLAGS: &[Flag] = &[
         "CONFIG-FILE",
         "(DEPRECATED) Use --command-config instead.",
     ),
-    option(
-        "command-config",
-        "CONFIG-FILE",
-        "Producer configuration file.",
-    ),
+    option("command-config", "CONFIG-FILE", "Producer configuration file."),
     flag("print-metrics", "Print producer metrics at the end."),
     option(
         "transactional-id",
@@ -97,7 +93,10 @@ const FLAGS: &[Flag] = &[
         "PAYLOAD-FILE",
         "UTF-8 text file of payloads; each record uses one of them.",
     ),
-    flag("payload-monotonic", "Use monotonically increasing integers as payloads."),
+    flag(
+        "payload-monotonic",
+        "Use monotonically increasing integers as payloads.",
+    ),
     BROKER_LIST,
     THREADS,
     replaced("messages", "num-records"),
@@ -321,8 +320,11 @@ fn read_payloads(file: &str, delimiter: &str) -> anyhow::Result<Payload> {
     java::warn_about_encoding(&bytes);
     // Kafka keeps empty payloads at the end, which `split` would drop without a last character.
     let text = format!("{}\0", String::from_utf8_lossy(&bytes));
-    let delimiter = text::regex::java(delimiter)
-        .map_err(|error| Misuse::plain(format!("--payload-delimiter is not a valid regular expression: {error}")))?;
+    let delimiter = text::regex::java(delimiter).map_err(|error| {
+        Misuse::plain(format!(
+            "--payload-delimiter is not a valid regular expression: {error}"
+        ))
+    })?;
     let mut values: Vec<Vec<u8>> = delimiter
         .split(&text)?
         .into_iter()

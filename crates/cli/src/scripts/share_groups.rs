@@ -27,11 +27,7 @@ pub(super) const SCRIPT: Script = Script {
 const FLAGS: &[Flag] = &[
     flag("all-groups", "All share groups."),
     flag("delete-offsets", "Delete a group's offsets for entire topics."),
-    option(
-        "group",
-        "String: share group",
-        "Group id. Repeatable.",
-    ),
+    option("group", "String: share group", "Group id. Repeatable."),
     flag("list", "List share groups."),
     flag("to-current", "Reset offsets to the current start offsets."),
     option(

@@ -40,7 +40,11 @@ const FLAGS: &[Flag] = &[
         "String: server",
         "REQUIRED: Bootstrap brokers, as a comma-separated list of host:port.",
     ),
-    option("by-duration", "String: PnDTnHnMnS", "Reset offsets to this duration before now."),
+    option(
+        "by-duration",
+        "String: PnDTnHnMnS",
+        "Reset offsets to this duration before now.",
+    ),
     COMMAND_CONFIG,
     flag(
         "delete-all-internal-topics",
@@ -61,11 +65,7 @@ const FLAGS: &[Flag] = &[
         "String: file",
         "Reset offsets to the values in a CSV file from --export.",
     ),
-    option(
-        "group",
-        "String: streams group",
-        "Group id. Repeatable.",
-    ),
+    option("group", "String: streams group", "Group id. Repeatable."),
     option(
         "input-topic",
         "String: topic",
@@ -74,12 +74,12 @@ const FLAGS: &[Flag] = &[
     flag("list", "List streams groups."),
     flag("members", "With --describe: show the members and their tasks."),
     flag("offsets", "With --describe: show the lag (the default)."),
-    option("shift-by", "Long: records", "Shift offsets by this number, which may be negative."),
     option(
-        "timeout",
-        "Long: ms",
-        "Request timeout (default: 30000).",
+        "shift-by",
+        "Long: records",
+        "Shift offsets by this number, which may be negative.",
     ),
+    option("timeout", "Long: ms", "Request timeout (default: 30000)."),
     flag("to-current", "Reset offsets to the current offsets."),
     flag(
         "topology",

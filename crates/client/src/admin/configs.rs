@@ -146,7 +146,20 @@ impl ConfigSource {
         }
     }
 
-    /// Returns a human-readable name for the source.
+    /// Returns the name of the source in Kafka's terms, such as `dynamic broker` or `default`.
+    pub fn label(self) -> &'static str {
+        match self {
+            ConfigSource::Broker => "dynamic broker",
+            ConfigSource::AllBrokers => "dynamic cluster default",
+            ConfigSource::File => "static broker",
+            ConfigSource::Default => "default",
+            ConfigSource::Logger => "broker logger",
+            other => other.words(),
+        }
+    }
+
+    /// Returns the name of the source in the JSON field `from` of `gracchus config`. For display, use
+    /// [`ConfigSource::label`].
     pub fn words(self) -> &'static str {
         match self {
             ConfigSource::Topic => "topic",

@@ -145,12 +145,18 @@ impl Client {
         user: &str,
         request: &AlterUserScramCredentialsRequest,
     ) -> Result<(), ClientError> {
-        self.administer(&format!("altering the SCRAM credentials of user `{user}`"), request, |response| {
-            let mut results = response.results.iter();
-            results
-                .try_for_each(|result| BrokerError::check(result.error_code, result.error_message.as_deref()))
-                .map_err(|error| error.needing(Operation::Alter, Resource::CLUSTER))
-        })
+        self.administer(
+            &format!("altering the SCRAM credentials of user `{user}`"),
+            request,
+            |response| {
+                let mut results = response.results.iter();
+                results
+                    .try_for_each(|result| {
+                        BrokerError::check(result.error_code, result.error_message.as_deref())
+                    })
+                    .map_err(|error| error.needing(Operation::Alter, Resource::CLUSTER))
+            },
+        )
         .await
     }
 }
@@ -175,9 +181,8 @@ fn upserting(upsertion: ScramCredentialUpsertion) -> AlterUserScramCredentialsRe
 
 fn random_bytes() -> Result<Vec<u8>, ClientError> {
     let mut bytes = vec![0; SALT_BYTES];
-    getrandom::fill(&mut bytes).map_err(|error| {
-        ClientError::refused(format!("cannot generate a random salt: {error}"))
-    })?;
+    getrandom::fill(&mut bytes)
+        .map_err(|error| ClientError::refused(format!("cannot generate a random salt: {error}")))?;
     Ok(bytes)
 }
 

@@ -277,7 +277,9 @@ impl Client {
             self.commit_once(&member.group_id, &committer, offsets, ids)
         });
         for (partition, outcome) in outcomes.await? {
-            outcome.map_err(|error| ClientError::broker(format!("committing the offset of {partition}"), error))?;
+            outcome.map_err(|error| {
+                ClientError::broker(format!("committing the offset of {partition}"), error)
+            })?;
         }
         Ok(())
     }

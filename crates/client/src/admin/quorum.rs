@@ -59,10 +59,14 @@ impl QuorumDescription {
 impl Client {
     /// Describes the metadata quorum.
     pub async fn describe_quorum(&self) -> Result<QuorumDescription, ClientError> {
-        let mut response = self.ask_leader("describing the metadata quorum", &question()).await?;
+        let mut response = self
+            .ask_leader("describing the metadata quorum", &question())
+            .await?;
         let topic = response.topics.pop();
         let Some(partition) = topic.and_then(|mut topic| topic.partitions.pop()) else {
-            return Err(ClientError::refused("the DescribeQuorum response contains no quorum"));
+            return Err(ClientError::refused(
+                "the DescribeQuorum response contains no quorum",
+            ));
         };
         Ok(QuorumDescription {
             leader: partition.leader_id,

@@ -67,7 +67,9 @@ impl Client {
                 restart_asked_ago_ms: ago_ms,
                 ..question()
             };
-            let response = self.ask_leader("checking whether the restart is safe", &request).await?;
+            let response = self
+                .ask_leader("checking whether the restart is safe", &request)
+                .await?;
             if response.restart_patience_ms < 0 {
                 return Ok(None);
             }

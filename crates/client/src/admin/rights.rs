@@ -16,10 +16,14 @@ impl Client {
             include_cluster_authorized_operations: true,
             ..DescribeClusterRequest::default()
         };
-        self.ask_any("describing authorized operations on the cluster", &request, |response| {
-            BrokerError::check(response.error_code, response.error_message.as_deref())?;
-            Ok(operations(response.cluster_authorized_operations))
-        })
+        self.ask_any(
+            "describing authorized operations on the cluster",
+            &request,
+            |response| {
+                BrokerError::check(response.error_code, response.error_message.as_deref())?;
+                Ok(operations(response.cluster_authorized_operations))
+            },
+        )
         .await
     }
 
@@ -35,14 +39,18 @@ impl Client {
             include_topic_authorized_operations: true,
             ..MetadataRequest::default()
         };
-        self.ask_any("describing authorized operations on topics", &request, |response| {
-            let outcomes = response.topics.into_iter().map(|topic| {
-                let allowed = operations(topic.topic_authorized_operations);
-                let outcome = BrokerError::check(topic.error_code, None).map(|()| allowed);
-                (topic.name.unwrap_or_default().to_string(), outcome)
-            });
-            Ok(outcomes.collect())
-        })
+        self.ask_any(
+            "describing authorized operations on topics",
+            &request,
+            |response| {
+                let outcomes = response.topics.into_iter().map(|topic| {
+                    let allowed = operations(topic.topic_authorized_operations);
+                    let outcome = BrokerError::check(topic.error_code, None).map(|()| allowed);
+                    (topic.name.unwrap_or_default().to_string(), outcome)
+                });
+                Ok(outcomes.collect())
+            },
+        )
         .await
     }
 }

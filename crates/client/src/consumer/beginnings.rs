@@ -114,9 +114,9 @@ impl Beginnings {
         for partition in wanted.keys().cloned() {
             // Also of a leader that is dead, or silent about it, the partition has to tell: else no other is looked for.
             let outcome = match listed.as_ref().map(|listed| listed.get(&partition)) {
-                Ok(Some(outcome)) => outcome
-                    .clone()
-                    .map_err(|error| ClientError::broker(format!("resetting the offset of {partition}"), error)),
+                Ok(Some(outcome)) => outcome.clone().map_err(|error| {
+                    ClientError::broker(format!("resetting the offset of {partition}"), error)
+                }),
                 Ok(None) => Err(without_leader()),
                 Err(error) => Err(error.clone()),
             };

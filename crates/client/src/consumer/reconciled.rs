@@ -168,8 +168,7 @@ impl Protocol for Heartbeats {
     type Wish = Report;
     type Event = (u64, Partitions);
     const KIND: &'static str = "consumer";
-    const REMEDY: &'static str =
-        "KIP-848 requires Apache Kafka 4.0 or later; set group.protocol=classic";
+    const REMEDY: &'static str = "KIP-848 requires Apache Kafka 4.0 or later; set group.protocol=classic";
 
     fn request(&mut self, who: &GroupMetadata, report: &Report) -> ConsumerGroupHeartbeatRequest {
         let mut request = ConsumerGroupHeartbeatRequest {

@@ -193,7 +193,9 @@ impl Consumer {
 
     fn take_interest(&mut self, interest: Interest) -> Result<(), ClientError> {
         if self.config.group_id.is_none() {
-            return Err(ClientError::refused("subscribing requires a consumer group; set group.id"));
+            return Err(ClientError::refused(
+                "subscribing requires a consumer group; set group.id",
+            ));
         }
         if !self.interest.is_subscription() {
             self.positions.assign(&[]);
@@ -515,7 +517,8 @@ impl Consumer {
             Some(patience) if !wanted.is_empty() => patience.succeeded(),
             None if wanted.is_empty() => {
                 let group = self.config.group_id.as_deref().unwrap_or_default();
-                share.without_partitions = Some(Patience::new(format!("partition assignment in group `{group}`")));
+                share.without_partitions =
+                    Some(Patience::new(format!("partition assignment in group `{group}`")));
             }
             still => share.without_partitions = still,
         }

@@ -274,7 +274,7 @@ impl<P: Protocol> Task<P> {
             LEAVES
         };
         let request = self.protocol.request(&self.who, &self.post.last_wish());
-        let leaving = self.client.retry("cannot leave the group", || async {
+        let leaving = self.client.retry("leaving the group", || async {
             self.call(&request).await.map(drop)
         });
         if !matches!(timeout(LEAVE_TIMEOUT, leaving).await, Ok(Ok(_))) {
@@ -289,7 +289,9 @@ impl<P: Protocol> Task<P> {
         let lacks_api = matches!(error, ClientError::UnsupportedApi { .. });
         if lacks_api || error.code() == Some(ErrorCode::UnsupportedVersion) {
             let (kind, remedy) = (P::KIND, P::REMEDY);
-            return ClientError::refused(format!("this cluster does not support the {kind} group protocol ({error}); {remedy}"));
+            return ClientError::refused(format!(
+                "this cluster does not support the {kind} group protocol ({error}); {remedy}"
+            ));
         }
         error
     }

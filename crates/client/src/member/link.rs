@@ -237,7 +237,10 @@ impl<W: Wish, E> Post<W, E> {
         let is_abandoned = Duration::from_millis(unseen) > limit;
         if is_abandoned {
             let group = self.group_metadata().group_id;
-            tracing::warn!(group, "consumer poll timeout expired (max.poll.interval.ms); leaving the group");
+            tracing::warn!(
+                group,
+                "consumer poll timeout expired (max.poll.interval.ms); leaving the group"
+            );
         }
         is_abandoned
     }

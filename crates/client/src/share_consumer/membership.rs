@@ -153,7 +153,8 @@ impl Protocol for Heartbeats {
     type Wish = Wanted;
     type Event = Assignment;
     const KIND: &'static str = "share";
-    const REMEDY: &'static str = "share groups require Apache Kafka 4.1 or later and the feature share.version";
+    const REMEDY: &'static str =
+        "share groups require Apache Kafka 4.1 or later and the feature share.version";
 
     fn request(&mut self, who: &GroupMetadata, wanted: &Wanted) -> ShareGroupHeartbeatRequest {
         // Who names its topics is told its partitions, also where an answer with them was lost.

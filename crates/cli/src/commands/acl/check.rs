@@ -31,7 +31,9 @@ pub(crate) struct CheckArgs {
 pub(super) async fn run(args: CheckArgs) -> anyhow::Result<()> {
     let named = args.resources.named();
     let &[resource] = named.as_slice() else {
-        return Err(Usage("specify exactly one resource, such as --topic, --group or --cluster".to_owned()).into());
+        return Err(
+            Usage("specify exactly one resource, such as --topic, --group or --cluster".to_owned()).into(),
+        );
     };
     if args.operation == Operation::All {
         return Err(Usage("cannot check `all`; specify a single operation".to_owned()).into());

@@ -237,7 +237,8 @@ impl Wording {
         {
             return Err(Usage(
                 "`*` is not a wildcard with --prefix; remove it, or use `*` without --prefix to match all \
-                 names".to_owned(),
+                 names"
+                    .to_owned(),
             ));
         }
         let mut hosts: Vec<&str> = self.host.iter().map(String::as_str).collect();
@@ -283,8 +284,10 @@ impl Wording {
         let typed = self.principals.iter().filter(|it| !it.starts_with("User:"));
         let mut doubts: Vec<String> = typed
             .map(|it| {
-                format!("Gracchus principals have the type User; for a user name that contains a colon, write \
-                     User:{it}")
+                format!(
+                    "Gracchus principals have the type User; for a user name that contains a colon, write \
+                     User:{it}"
+                )
             })
             .collect();
         let starred = self

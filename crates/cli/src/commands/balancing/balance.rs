@@ -60,11 +60,7 @@ pub(crate) async fn run(args: BalanceArgs) -> anyhow::Result<()> {
     }
     if args.resume {
         change(&client, &[(BALANCER_ENABLE, set("true"))]).await?;
-        return output::done(
-            format,
-            "automatic balancing resumed",
-            &json!({ "enabled": true }),
-        );
+        return output::done(format, "automatic balancing resumed", &json!({ "enabled": true }));
     }
     let look = Look::at(&client).await?;
     let (plan, left) = ahead(&look);

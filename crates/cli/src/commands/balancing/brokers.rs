@@ -45,11 +45,16 @@ pub(crate) async fn run(command: BrokerCommand) -> anyhow::Result<()> {
     }
 }
 
-fn state(broker: &Broker, replicas: usize) -> String {
+/// The three states in the table, as in `cluster info`.
+const SHOWN: [&str; 3] = ["active", "fenced", "unreachable"];
+/// The same in JSON, where programs compare them.
+const IN_JSON: [&str; 3] = ["up", "down", "silent"];
+
+fn state(broker: &Broker, replicas: usize, [active, fenced, unreachable]: [&str; 3]) -> String {
     let words = [
-        (broker.is_up, "up"),
-        (!broker.is_up, "down"),
-        (broker.is_up && broker.dirs.is_empty(), "silent"),
+        (broker.is_up, active),
+        (!broker.is_up, fenced),
+        (broker.is_up && broker.dirs.is_empty(), unreachable),
         (broker.is_draining && replicas > 0, "draining"),
         (broker.is_draining && replicas == 0, "drained"),
         (broker.pace == Pace::Slow, "slow"),
@@ -83,7 +88,7 @@ async fn list(args: ClusterArgs) -> anyhow::Result<()> {
         let bytes = bytes.fold(0, u64::saturating_add);
         let free = free_bytes(broker.dirs.iter().filter_map(|dir| dir.room));
         let sync_us = look.told.get(&id).and_then(|said| said.sync_time_us);
-        let state = state(broker, replicas);
+        let [state, shown] = [IN_JSON, SHOWN].map(|names| state(broker, replicas, names));
         all.push(json!({
             "id": id, "address": address, "rack": node.broker.rack, "state": state, "replicas": replicas,
             "leaders": leaders, "bytes": bytes, "free_bytes": free, "sync_us": sync_us,
@@ -92,7 +97,7 @@ async fn list(args: ClusterArgs) -> anyhow::Result<()> {
             id.to_string(),
             address,
             dash(node.broker.rack.as_ref()),
-            state,
+            shown,
             replicas.to_string(),
             leaders.to_string(),
             size(bytes),

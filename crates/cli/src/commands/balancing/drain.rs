@@ -50,10 +50,9 @@ pub(super) async fn run(args: DrainArgs) -> anyhow::Result<()> {
     }
     if args.cancel {
         client.drain_broker(id, Drain::End).await?;
-        let sentence =
-            format!(
-                "drain of broker {id} cancelled; run `gracchus cluster balance` to assign it replicas again"
-            );
+        let sentence = format!(
+            "drain of broker {id} cancelled; run `gracchus cluster balance` to assign it replicas again"
+        );
         return output::done(format, &sentence, &json!({ "broker": id, "draining": false }));
     }
     take_as_drained(&mut look, id);

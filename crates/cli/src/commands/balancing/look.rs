@@ -112,8 +112,8 @@ impl Look {
     /// What the balancer says of itself.
     pub(super) fn balancer(&self) -> String {
         let mut said = self.told.iter();
-        let state = said
-            .find_map(|(id, said)| Some(format!("the balancer on broker {id} {}", said.state.as_ref()?)));
+        let state =
+            said.find_map(|(id, said)| Some(format!("the balancer on broker {id} {}", said.state.as_ref()?)));
         state.unwrap_or_else(|| {
             "no balancer responded; it runs on the unfenced Gracchus broker with the lowest id".to_owned()
         })
@@ -131,7 +131,9 @@ async fn settings_of(
     told: &BTreeMap<i32, BalancingDescription>,
 ) -> Result<Vec<ConfigEntry>, ClientError> {
     let Some((id, _)) = told.iter().min_by_key(|(_, said)| said.state.is_none()) else {
-        return Err(ClientError::Unreachable("no broker described its log directories".into()));
+        return Err(ClientError::Unreachable(
+            "no broker described its log directories".into(),
+        ));
     };
     let resources = [ConfigResource::Broker(*id)];
     let mut outcomes = client.describe_configs(&resources, ConfigDetail::Values).await?;

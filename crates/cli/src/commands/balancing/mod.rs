@@ -71,7 +71,11 @@ fn print_plan(format: Format, plan: &Plan, balancer: &str) -> anyhow::Result<()>
         let rows = plan.steps.iter().map(row).collect();
         output::text(&output::table(&["PARTITION", "STEP", "SIZE", "REASON"], rows))?;
     }
-    let mut lines = vec![format!("steps: {}; data to move: {}", plan.steps.len(), size(bytes))];
+    let mut lines = vec![format!(
+        "steps: {}; data to move: {}",
+        plan.steps.len(),
+        size(bytes)
+    )];
     lines.extend(blocked_lines(&plan.blocked));
     lines.extend(waits.map(|why| format!("balancing is on hold: {why}")));
     lines.push(below_steps(balancer, plan.steps.len()));

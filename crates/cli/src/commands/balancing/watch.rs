@@ -81,7 +81,8 @@ impl Watch {
         };
         self.total = self.total.max(now);
         if self.counts_bytes {
-            self.bar.note(&format!("{} remaining: {}", self.steps, left.steps));
+            self.bar
+                .note(&format!("{} remaining: {}", self.steps, left.steps));
         }
         self.bar.set(self.total - now, self.total);
         for line in in_the_way.iter().filter(|line| self.seen.contains(*line)) {

@@ -102,7 +102,9 @@ pub(super) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
 pub(super) fn make(folder: &Path, count: u16, port: u16, disks: u16) -> anyhow::Result<Vec<Node>> {
     let last = u32::from(port) + u32::from(CONSOLES_ABOVE) + u32::from(count);
     if port == 0 || last > u32::from(u16::MAX) {
-        let text = format!("invalid --port {port}: the cluster needs the ports {port} to {last}; choose another port");
+        let text = format!(
+            "invalid --port {port}: the cluster needs the ports {port} to {last}; choose another port"
+        );
         return Err(Usage(text).into());
     }
     std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
@@ -200,10 +202,7 @@ pub(super) fn add(
     configs: &[NodeConfig],
     newcomer: &Newcomer,
 ) -> anyhow::Result<Node> {
-    let (first, model) = nodes
-        .first()
-        .zip(configs.first())
-        .context("no cluster found")?;
+    let (first, model) = nodes.first().zip(configs.first()).context("no cluster found")?;
     let folder = folder.canonicalize()?;
     let last = nodes.iter().map(|node| node.id).fold(newcomer.above, i32::max);
     let mut ids = last.saturating_add(1)..=i32::from(NODES_MAX);
@@ -253,8 +252,7 @@ pub(super) fn add(
 /// Has a node be none of the cluster any more; where its files are now.
 pub(super) fn put_aside(node: &Node) -> anyhow::Result<PathBuf> {
     let aside = node.dir.with_file_name(format!("{REMOVED}{}", node.id));
-    std::fs::rename(&node.dir, &aside)
-        .with_context(|| format!("cannot rename {}", node.dir.display()))?;
+    std::fs::rename(&node.dir, &aside).with_context(|| format!("cannot rename {}", node.dir.display()))?;
     Ok(aside)
 }
 

@@ -77,10 +77,7 @@ fn partition_lists(health: &Health) -> [(&'static str, &[String]); 4] {
             &health.under_min_isr,
         ),
         ("under-replicated", &health.under_replicated),
-        (
-            "with offline replicas",
-            &health.offline_replicas,
-        ),
+        ("with offline replicas", &health.offline_replicas),
     ]
 }
 
@@ -92,7 +89,8 @@ fn report(health: &Health) -> String {
         counted(health.partitions, "partition")
     );
     if health.without_controller {
-        report += "  no active controller: metadata cannot be changed, and offline brokers may not be reported\n";
+        report +=
+            "  no active controller: metadata cannot be changed, and offline brokers may not be reported\n";
         report += "  start the offline controllers; if a majority is permanently lost, see `gracchus quorum \
              recover --help`\n";
     }

@@ -107,9 +107,10 @@ pub(super) fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
     others.retain(|node| node.id != id);
     let configs = folder::configs(&others)?;
     if !configs.iter().any(|config| config.roles.is_controller()) {
-        let text =
-            format!("cannot remove node {id}: it is the last controller; add another with `gracchus cluster add \
-                 --voter` first");
+        let text = format!(
+            "cannot remove node {id}: it is the last controller; add another with `gracchus cluster add \
+                 --voter` first"
+        );
         return Err(Usage(text).into());
     }
     if configs

@@ -172,11 +172,7 @@ impl ZookeeperArgs {
         let Some(user) = self.zookeeper_user.clone() else {
             return Ok(Login::None);
         };
-        let missing = |_| {
-            Usage(format!(
-                "--zookeeper-user requires the password in {PASSWORD}"
-            ))
-        };
+        let missing = |_| Usage(format!("--zookeeper-user requires the password in {PASSWORD}"));
         let password = Secret::new(std::env::var(PASSWORD).map_err(missing)?);
         Ok(match self.zookeeper_digest {
             true => Login::Digest(user, password),

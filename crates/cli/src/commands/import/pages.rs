@@ -7,8 +7,7 @@ use serde_json::{Value, json};
 use crate::bar::size;
 use crate::output::{dash, harmless, joined, or_dash, table, table_of};
 
-pub(super) const MIGRATED: &str =
-    "this cluster has started migrating to KRaft, so ZooKeeper may be stale; `gracchus mirror` reads only \
+pub(super) const MIGRATED: &str = "this cluster has started migrating to KRaft, so ZooKeeper may be stale; `gracchus mirror` reads only \
      from the brokers";
 const TAKEN: &str = "IMPORT";
 const KINDS: [(Kind, &str); 6] = [
@@ -92,16 +91,20 @@ pub(super) fn report(report: &Report, json: &Value) -> String {
         ]
     });
     page += &section("Brokers", &["ID", "RACK", "LISTENERS"], &mut brokers);
-    let columns = ["TOPIC", "ID", "PARTITIONS", "REPLICATION", "BROKERS", "STATE", TAKEN];
+    let columns = [
+        "TOPIC",
+        "ID",
+        "PARTITIONS",
+        "REPLICATION",
+        "BROKERS",
+        "STATE",
+        TAKEN,
+    ];
     page += &section("Topics", &columns, &mut report.topics.iter().map(of_topic));
     let topics = report.topics.iter();
     let mut settings =
         topics.flat_map(|topic| topic.settings.iter().map(|it| of_setting(topic.name.clone(), it)));
-    page += &section(
-        "Topic configs",
-        &["TOPIC", "KEY", "VALUE", TAKEN],
-        &mut settings,
-    );
+    page += &section("Topic configs", &["TOPIC", "KEY", "VALUE", TAKEN], &mut settings);
     let whose = |broker: Option<i32>| broker.map_or("all".to_owned(), |id| id.to_string());
     let mut settings = report
         .broker_settings
@@ -178,11 +181,7 @@ fn of_znodes(report: &Report) -> String {
         .iter()
         .map(|it| vec![it.path.clone(), it.why.clone()]);
     section("Unknown znodes (not imported)", &["PATH"], &mut unknown)
-        + &section(
-            "Unreadable or invalid znodes",
-            &["PATH", "REASON"],
-            &mut faults,
-        )
+        + &section("Unreadable or invalid znodes", &["PATH", "REASON"], &mut faults)
 }
 
 /// How many things of a report are not taken over, beside the topics that every cluster has for itself.
@@ -233,8 +232,7 @@ pub(super) fn summary(report: &Report, summary: &Summary, promote: Option<&str>)
         json!({ "records": it.records, "bytes": it.bytes, "groups": it.groups, "lag": it.lag(), "notices": it.notices })
     });
     if let Some(promote) = promote {
-        page +=
-            "The topics reject writes until cutover: stop the source cluster's clients, stop this command \
+        page += "The topics reject writes until cutover: stop the source cluster's clients, stop this command \
              if it runs with --follow, run\n";
         page += &format!(
             "  {}\nand start the clients on this cluster.\n",

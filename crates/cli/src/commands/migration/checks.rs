@@ -122,7 +122,9 @@ impl Checks<'_> {
             match node.kind {
                 // That may be why somebody goes back.
                 Some(kind) if kind != way.to && (way.to == Kind::Kafka || way.lost.contains(&id)) => {
-                    self.note(format!("node {id} is offline and will be replaced without being contacted"));
+                    self.note(format!(
+                        "node {id} is offline and will be replaced without being contacted"
+                    ));
                 }
                 _ if node.broker.is_none() && state.following(id).is_some() => self.hold(
                     EVERY_STEP,
@@ -133,7 +135,10 @@ impl Checks<'_> {
                     ),
                 ),
                 Some(kind) if kind == way.to => {
-                    self.hold(&[Trial, Replicas, Voters, Retire], format!("node {id} is offline: start it"));
+                    self.hold(
+                        &[Trial, Replicas, Voters, Retire],
+                        format!("node {id} is offline: start it"),
+                    );
                 }
                 _ => self.hold(
                     EVERY_STEP,
@@ -159,19 +164,24 @@ impl Checks<'_> {
         }
         let steps = &[Check, Trial, Replicas, Retire];
         if !unled.is_empty() {
-            let text = format!("offline partitions {}: start the brokers that host them", named(unled));
+            let text = format!(
+                "offline partitions {}: start the brokers that host them",
+                named(unled)
+            );
             self.hold(steps, text);
         }
         if !behind.is_empty() {
             let text = "`gracchus cluster health` shows the affected brokers";
-            self.hold(steps, format!("under-replicated partitions {}: {text}", named(behind)));
+            self.hold(
+                steps,
+                format!("under-replicated partitions {}: {text}", named(behind)),
+            );
         }
     }
 
     fn leftovers(&mut self) {
         if marks::has_throttles(self.state) {
-            let text =
-                "migration throttles are set; if no migration is running, an interrupted run left them, and \
+            let text = "migration throttles are set; if no migration is running, an interrupted run left them, and \
                  any --step removes them";
             self.note(text.to_owned());
         }
@@ -272,10 +282,9 @@ impl Checks<'_> {
             .filter(|_| way.to == Kind::Gracchus);
         let joining: Vec<i32> = joining.map(|node| node.id).collect();
         if !joining.is_empty() {
-            let text =
-                format!(
-                    "has {AUTO_JOIN}=true and would rejoin the quorum once removed: disable it and restart"
-                );
+            let text = format!(
+                "has {AUTO_JOIN}=true and would rejoin the quorum once removed: disable it and restart"
+            );
             self.stop(&[Check, Voters], format!("node {} {text}", named(joining)));
         }
         let (new, needed) = (seats::controllers(state, way.to).count(), old.len().min(3));
@@ -295,7 +304,10 @@ impl Checks<'_> {
         if seats::controllers(state, way.to).next().is_none() || unguided.is_empty() {
             return;
         }
-        let nodes = format!("the configuration file of node {} lists no new controller", named(unguided));
+        let nodes = format!(
+            "the configuration file of node {} lists no new controller",
+            named(unguided)
+        );
         let restart = format!(
             "a restart with {BOOTSTRAP_SERVERS}={}",
             files::controllers(state, way)
@@ -500,10 +512,7 @@ fn review(node: &Node, state: &State, way: &Way) -> (Vec<String>, Vec<String>) {
         notes.push(format!("ignored by Gracchus: {}", idle.join(", ")));
     }
     if !secrets.is_empty() {
-        notes.push(format!(
-            "secrets to copy manually: {}",
-            secrets.join(", ")
-        ));
+        notes.push(format!("secrets to copy manually: {}", secrets.join(", ")));
     }
     (refused, notes)
 }

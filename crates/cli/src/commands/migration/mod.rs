@@ -83,7 +83,12 @@ pub(crate) struct MoveArgs {
     #[arg(long, value_name = "DIR", default_value = "gracchus-move")]
     out: PathBuf,
     /// Maximum number of partitions reassigned concurrently
-    #[arg(long = "max-concurrent", alias = "at-once", value_name = "N", default_value_t = 10)]
+    #[arg(
+        long = "max-concurrent",
+        alias = "at-once",
+        value_name = "N",
+        default_value_t = 10
+    )]
     #[arg(value_parser = clap::value_parser!(u16).range(1..))]
     at_once: u16,
     /// Replication throttle per new broker, in bytes per second; 0 disables it

@@ -190,8 +190,10 @@ impl Moving<'_> {
                 .map(|(it, _)| it)
                 .collect();
             if !cancelled.is_empty() {
-                self.run
-                    .say(&format!("cancelled the reassignment of {} to {to}", named(cancelled)));
+                self.run.say(&format!(
+                    "cancelled the reassignment of {} to {to}",
+                    named(cancelled)
+                ));
             }
         }
         Ok(())
@@ -292,7 +294,10 @@ impl Watch {
         }
         let left: u64 = moves.values().map(|it| it.bytes.saturating_sub(it.copied)).sum();
         let (due, now) = (counted(due, "partition"), moves.len());
-        let mut line = format!("{due} remaining; {now} being reassigned, {} left to replicate", size(left));
+        let mut line = format!(
+            "{due} remaining; {now} being reassigned, {} left to replicate",
+            size(left)
+        );
         line.extend(obstacle.as_ref().map(|it| format!("; {it}")));
         run.say(&line);
         if self.moved.elapsed() < run.wait.max(PASSING) {

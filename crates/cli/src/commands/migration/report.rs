@@ -118,7 +118,10 @@ pub(super) fn report(state: &State, way: &Way, findings: &[Finding]) -> (String,
         &["node", "runs", "roles", "rack", "address", "state", "replicas"],
         &nodes,
     );
-    page += &format!("\n{}\n", output::table_of(&["step", "state", "left as remaining"], &steps));
+    page += &format!(
+        "\n{}\n",
+        output::table_of(&["step", "state", "left as remaining"], &steps)
+    );
     for (word, all) in [("blocker", &obstacles), ("note", &notes)] {
         page.extend(
             all.iter()

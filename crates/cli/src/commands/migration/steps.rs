@@ -237,9 +237,8 @@ pub(super) async fn retire(run: &Run) -> anyhow::Result<()> {
         // A topic that this user may not see is in no plan, but on a disk.
         if let Some(node) = retiring.iter().find(|node| !node.disks.partitions.is_empty()) {
             let (id, held) = (node.id, named(&node.disks.partitions));
-            let text = format!(
-                "node {id} still has {held} on disk; the migration needs Describe on all topics"
-            );
+            let text =
+                format!("node {id} still has {held} on disk; the migration needs Describe on all topics");
             patience.wait(&text).await?;
             continue;
         }

@@ -283,7 +283,10 @@ fn what_gracchus_lacks_stops_every_step() {
             "principal.builder.class=com.example.Own ssl.key.password=?",
             "principal.builder.class",
         ),
-        ("controller.quorum.auto.join.enable=true", "would rejoin the quorum"),
+        (
+            "controller.quorum.auto.join.enable=true",
+            "would rejoin the quorum",
+        ),
     ] {
         let said = said(&|state| of(state, 2).file.extend(settings(line)));
         assert!(said.contains(word), "{line}: {said}");
@@ -389,10 +392,7 @@ fn the_plan_names_the_next_step_and_no_step_is_skipped() {
     assert_eq!(next(&state), "trial");
     move_all(&mut state, Kind::Gracchus, Goal::One);
     assert_eq!(next(&state), "replicas");
-    assert_eq!(
-        stopping(&state, &way, Step::Voters),
-        "run --step replicas first"
-    );
+    assert_eq!(stopping(&state, &way, Step::Voters), "run --step replicas first");
     move_all(&mut state, Kind::Gracchus, Goal::All);
     assert_eq!(next(&state), "voters");
     assert_eq!(stopping(&state, &way, Step::Retire), "run --step voters first");

@@ -35,8 +35,7 @@ use wish::Wish;
 const HEARSAY: Duration = Duration::from_secs(30);
 const PAUSE: Duration = Duration::from_millis(200);
 
-const GOES_ON: &str =
-    "the reassignments continue in the cluster: follow them with `gracchus partition moves --wait`, or \
+const GOES_ON: &str = "the reassignments continue in the cluster: follow them with `gracchus partition moves --wait`, or \
      cancel a topic's with `gracchus partition move TOPIC --cancel`";
 
 #[derive(Debug, Args)]

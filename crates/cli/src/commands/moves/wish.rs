@@ -116,7 +116,10 @@ impl Wish {
         };
         if let Some(unknown) = named.iter().find(|id| !racks.contains_key(*id)) {
             let known: Vec<i32> = racks.keys().copied().collect();
-            anyhow::bail!("broker {unknown} does not exist; known broker ids: {}", ids(&known));
+            anyhow::bail!(
+                "broker {unknown} does not exist; known broker ids: {}",
+                ids(&known)
+            );
         }
         let plan = match in_file {
             Some(plan) => plan,
@@ -229,7 +232,10 @@ async fn check_dirs(client: &Client, plan: &Plan) -> anyhow::Result<()> {
                 paths.join(", ")
             );
         };
-        anyhow::ensure!(dir.error.is_none(), "log directory {path} on broker {broker} is offline");
+        anyhow::ensure!(
+            dir.error.is_none(),
+            "log directory {path} on broker {broker} is offline"
+        );
         let lying = disks.current(*broker, partition);
         anyhow::ensure!(
             !dir.is_cordoned || lying.is_some_and(|(it, _)| it.path == *path),

@@ -47,9 +47,7 @@ impl Joined {
             .filter(|it| !it.is_fenced)
             .map(|it| &it.broker)
             .collect();
-        let peer = *serving
-            .first()
-            .context("the cluster has no active broker")?;
+        let peer = *serving.first().context("the cluster has no active broker")?;
         // Before anything else is asked: it would be asked of this machine.
         if let Some(near) = serving.iter().find(|it| is_far && is_loopback(&it.host)) {
             let (id, address) = (near.id, near.address());
@@ -70,7 +68,8 @@ impl Joined {
         };
         let resource = [ConfigResource::Broker(peer.id)];
         for (_, entries) in client.describe_configs(&resource, ConfigDetail::Values).await? {
-            let entries = entries.with_context(|| format!("cannot describe the configuration of broker {}", peer.id))?;
+            let entries = entries
+                .with_context(|| format!("cannot describe the configuration of broker {}", peer.id))?;
             joined
                 .settings
                 .extend(entries.into_iter().map(|it| (it.name.clone(), it)));

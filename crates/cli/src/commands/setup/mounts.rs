@@ -109,10 +109,7 @@ impl Machine {
         let siblings = dir.parent().filter(|_| dir.exists())?.read_dir().ok()?;
         let mut siblings = siblings.flatten().map(|entry| entry.path());
         let moved = siblings.find(|sibling| fingerprint(sibling).as_deref() == Some(print))?;
-        Some(format!(
-            "its previous data is now at {}",
-            moved.display()
-        ))
+        Some(format!("its previous data is now at {}", moved.display()))
     }
 }
 

@@ -85,7 +85,9 @@ impl Filling<'_> {
         let said = self.given.get("node.id").or(self.given.get("broker.id"));
         let had = said.and_then(|id| id.trim().parse::<i32>().ok()).or(own_id);
         if let Some((had, asked)) = had.zip(self.args.node_id).filter(|(had, asked)| had != asked) {
-            return Err(Usage(format!("--node-id {asked} does not match this node's id {had}")));
+            return Err(Usage(format!(
+                "--node-id {asked} does not match this node's id {had}"
+            )));
         }
         let last = joined.and_then(|it| it.known_ids.last().copied());
         let id = had

@@ -130,7 +130,10 @@ impl Cursor {
         for (broker, answer) in answers {
             let batches = self.read(*broker, answer);
             if batches.is_empty() {
-                self.trouble = Some(format!("broker {broker} returned no records at offset {}", self.offset));
+                self.trouble = Some(format!(
+                    "broker {broker} returned no records at offset {}",
+                    self.offset
+                ));
             }
             logs.push((*broker, batches));
         }
@@ -261,7 +264,9 @@ pub(crate) async fn round(
                     }
                 }
                 Some(Err(error)) => cursor.trouble = Some(format!("broker {broker}: {error}")),
-                Some(Ok(None)) | None => cursor.trouble = Some(format!("broker {broker} omitted the partition from its response")),
+                Some(Ok(None)) | None => {
+                    cursor.trouble = Some(format!("broker {broker} omitted the partition from its response"))
+                }
             }
         }
         if read.len() == cursor.replicas.len() {

@@ -109,10 +109,7 @@ async fn verify(client: &Client, chosen: &Described, bar: &mut Bar) -> anyhow::R
             .filter(|id| !state.isr.contains(id))
             .collect();
         if !behind.is_empty() {
-            let why = format!(
-                "skipped the out-of-sync replica on broker {}",
-                ids(&behind)
-            );
+            let why = format!("skipped the out-of-sync replica on broker {}", ids(&behind));
             findings.not_compared.insert(partition.clone(), why);
         }
         waiting.push(Cursor::new(

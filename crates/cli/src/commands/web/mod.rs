@@ -1,4 +1,5 @@
-//! The console, the schema registry and the REST proxy beside a node (ADR 0063), and `gracchus console` without one.
+//! The console, the schema registry and the REST proxy beside a node (`docs/design/services.md`), and
+//! `gracchus console` without one.
 //!
 //! A node that serves none of them has no thread for them, until a topic wants its records' schemas checked.
 

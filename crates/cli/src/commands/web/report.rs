@@ -134,7 +134,13 @@ fn of_dir(dir: &DirFacts) -> Facts {
         .map(|ago| now_ms() as f64 - ago.as_millis() as f64);
     let facts = [
         Some(state),
-        (dir.returns > 0).then(|| trouble(figure("Times brought back online", dir.returns as f64, Unit::Count))),
+        (dir.returns > 0).then(|| {
+            trouble(figure(
+                "Times brought back online",
+                dir.returns as f64,
+                Unit::Count,
+            ))
+        }),
         dir.sync_time
             .map(|it| figure("Sync time", it.as_secs_f64() * 1000.0, Unit::Milliseconds)),
         Some(words("Journal", dir.journal)),

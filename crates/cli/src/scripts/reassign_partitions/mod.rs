@@ -59,13 +59,19 @@ const FLAGS: &[Flag] = &[
     ),
     flag("cancel", "Cancel the reassignments in the file."),
     COMMAND_CONFIG,
-    flag("disable-rack-aware", "With --generate: disable rack-aware assignment."),
+    flag(
+        "disable-rack-aware",
+        "With --generate: disable rack-aware assignment.",
+    ),
     flag(
         SAME_FACTOR,
         "Reject reassignments that change the replication factor.",
     ),
     flag("execute", "Start the reassignments in the file."),
-    flag("generate", "Generate a proposed reassignment without executing it."),
+    flag(
+        "generate",
+        "Generate a proposed reassignment without executing it.",
+    ),
     flag("list", "List the reassignments in progress."),
     flag(PRESERVE, "Do not change broker or topic throttles."),
     option(

@@ -159,7 +159,9 @@ impl Fetcher {
                 positions.move_to(partition, Place::End(self.config.auto_offset_reset));
                 if self.config.auto_offset_reset == OffsetReset::None {
                     let offset = asked.wanted.offset;
-                    let what = format!("offset {offset} is out of range for {partition}, and auto.offset.reset is `none`");
+                    let what = format!(
+                        "offset {offset} is out of range for {partition}, and auto.offset.reset is `none`"
+                    );
                     return Err(ClientError::broker(what, error));
                 }
             }

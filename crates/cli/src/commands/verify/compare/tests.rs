@@ -56,7 +56,10 @@ fn each_kind_of_difference_is_found_where_it_is() {
     );
     let mut damaged = one.clone();
     *damaged[1].last_mut().unwrap() ^= 1;
-    assert_eq!(found(&damaged), ["the replica on broker 2 is corrupt at offset 1"]);
+    assert_eq!(
+        found(&damaged),
+        ["the replica on broker 2 is corrupt at offset 1"]
+    );
 }
 
 #[test]
