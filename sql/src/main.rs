@@ -1,7 +1,8 @@
 //! `gracchus-sql`: runs one query, and ends. `gracchus sql` and the console start it; people do not.
 //!
 //! It knows neither brokers nor passwords. Records come through its standard input, read, decoded and masked in the name of
-//! who asks, so that a query can see no more than they can, and cannot take a broker's memory with it (ADR 0065).
+//! who asks, so that a query can see no more than they can, and cannot take a broker's memory with it
+//! (`docs/design/services.md`).
 
 mod columns;
 mod pipe;

@@ -1,4 +1,4 @@
-//! Which replicas and leaderships are to move, and why (ADR 0056).
+//! Which replicas and leaderships are to move, and why (`docs/design/operations.md`).
 //!
 //! [`plan()`] takes what is known of a cluster and yields the next steps. It remembers nothing: whoever carries them out asks
 //! again, and may be replaced at any moment. The broker acts on it; the command line shows it.

@@ -154,7 +154,11 @@ impl fmt::Display for Obstacle {
                  first run `gracchus partition move TOPIC:N --to BROKER --no-wait`), or delete the topic",
             ),
             Obstacle::NoTaker(brokers) => {
-                write!(f, "no eligible broker: {}; fix that, or add a broker", each(brokers))
+                write!(
+                    f,
+                    "no eligible broker: {}; fix that, or add a broker",
+                    each(brokers)
+                )
             }
             Obstacle::Racks(brokers) => write!(
                 f,
@@ -192,10 +196,7 @@ impl fmt::Display for Wait {
                 write!(f, "under-replicated partitions: {count}, such as {first}")
             }
             Wait::Reassignments(count, first) => {
-                write!(
-                    f,
-                    "other reassignments in progress: {count}, such as {first}"
-                )
+                write!(f, "other reassignments in progress: {count}, such as {first}")
             }
         }
     }

@@ -3,7 +3,7 @@
 //!
 //! Nothing here does I/O, and nothing here depends on another crate of ours.
 
-/// The release of Apache Kafka whose protocol, files and tools this version has (ADR 0005).
+/// The release of Apache Kafka whose protocol, files and tools this version has (`docs/design/principles.md`).
 pub const KAFKA_RELEASE: &str = "4.4.0";
 
 pub mod acl;

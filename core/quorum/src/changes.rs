@@ -104,9 +104,7 @@ pub enum Unchanged {
     #[error("node {0} does not support kraft.version 1: upgrade it first")]
     TooOld(BrokerId),
     /// What is meant for it would reach another.
-    #[error(
-        "voter {0} has the same address; give each controller a unique address in advertised.listeners"
-    )]
+    #[error("voter {0} has the same address; give each controller a unique address in advertised.listeners")]
     SameAddress(BrokerId),
     /// It does not fetch.
     #[error(
@@ -123,9 +121,7 @@ pub enum Unchanged {
         lacks: i64,
     },
     /// The change would be the last thing that the quorum does.
-    #[error(
-        "a majority of the remaining voters would not be online: start node {0}, or remove it first"
-    )]
+    #[error("a majority of the remaining voters would not be online: start node {0}, or remove it first")]
     NoMajority(BrokerId),
     /// Its directory is not known.
     #[error(

@@ -1,4 +1,4 @@
-//! Which quorum a node belongs to, once one was recovered (ADR 0058).
+//! Which quorum a node belongs to, once one was recovered (`docs/design/quorum.md`).
 //!
 //! A recovery begins a new history of the metadata log. No epoch could keep it apart from the old one, which the lost voters
 //! may go on with: a higher epoch would be followed, and a lower one overtaken. So the nodes of a quorum speak with those of

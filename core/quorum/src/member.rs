@@ -225,8 +225,7 @@ impl Member {
     ) -> Result<LogPosition, LogError> {
         if !self.raft.is_leader() {
             // Under the epoch of its successor no comparison of logs would find these records.
-            let why =
-                "a controller that is not the quorum leader tried to append records; this is a bug, please \
+            let why = "a controller that is not the quorum leader tried to append records; this is a bug, please \
                  report it";
             return Err(LogError::Quorum(why.to_owned()));
         }

@@ -28,8 +28,8 @@ pub(crate) fn read(disk: &dyn Disk, dir: &Path) -> Result<Remembered, OpenError>
     };
     parse(&content).ok_or_else(|| OpenError::File {
         path,
-        what:
-            "leaderEpoch is missing; delete the file if this is the only controller in the quorum".to_owned(),
+        what: "leaderEpoch is missing; delete the file if this is the only controller in the quorum"
+            .to_owned(),
     })
 }
 

@@ -181,8 +181,7 @@ impl Known {
         let voters = self.voters();
         if voters.is_some() && configured.has(ENSEMBLE) {
             return Err(OpenError::Voters(
-                "this directory belongs to a KRaft cluster; remove zookeeper.connect"
-                    .to_owned(),
+                "this directory belongs to a KRaft cluster; remove zookeeper.connect".to_owned(),
             ));
         }
         let voters = voters.as_ref().unwrap_or(configured);

@@ -1,4 +1,4 @@
-//! When a replica that has lost records with its log directory may be served again (ADR 0055).
+//! When a replica that has lost records with its log directory may be served again (`docs/design/operations.md`).
 
 use metadata::image::Partition;
 use model::{BrokerId, LeaderEpoch};

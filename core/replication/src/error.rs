@@ -84,9 +84,7 @@ pub enum DeletionRefused {
     #[error(transparent)]
     Leader(#[from] LeaderRefusal),
     /// The topic keeps the newest record of each key, whatever its age.
-    #[error(
-        "cannot delete records from a topic whose cleanup.policy does not include `delete`"
-    )]
+    #[error("cannot delete records from a topic whose cleanup.policy does not include `delete`")]
     Policy,
     /// Below zero, or above what is committed.
     #[error("offset {offset} is out of range: the high watermark is {high_watermark}")]

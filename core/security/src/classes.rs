@@ -48,7 +48,8 @@ const BUILT_IN: [(&str, &[&str]); 5] = [
 ];
 
 /// What is to be said of a class that [`is_foreign`].
-pub const FOREIGN: &str = "it must be unset or one of Apache Kafka's built-in classes; custom Java classes are not supported";
+pub const FOREIGN: &str =
+    "it must be unset or one of Apache Kafka's built-in classes; custom Java classes are not supported";
 
 /// Whether a setting names a class whose work nothing here does.
 pub fn is_foreign(key: &str, class: &str) -> bool {

@@ -347,7 +347,7 @@ impl Moving {
         let stopped = ids(to.other()).map(|id| id.to_string()).join(", ");
         for words in [
             format!("bootstrap.servers={servers}"),
-            format!("may be stopped: {stopped}"),
+            format!("stop the old nodes (ids {stopped})"),
         ] {
             ensure!(log.contains(&words), "it does not say `{words}`: {log}");
         }

@@ -257,8 +257,16 @@ mod tests {
             ("https://a.test/x/y?q", "../z w?r#f", "https://a.test:443/z%20w?r"),
             ("https://a.test/x", "//b.test", "https://b.test:443/"),
             ("http://localhost", "https://a.test", "https://a.test:443/"),
-            ("http://localhost", "http://a.test", "it redirects between loopback"),
-            ("http://a.test", "http://localhost", "it redirects between loopback"),
+            (
+                "http://localhost",
+                "http://a.test",
+                "it redirects between loopback",
+            ),
+            (
+                "http://a.test",
+                "http://localhost",
+                "it redirects between loopback",
+            ),
             ("https://a.test", "file:///keys", "its Location"),
             ("https://a.test", "https://u:p@a.test", "its Location"),
         ] {

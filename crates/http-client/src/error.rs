@@ -22,7 +22,9 @@ pub(crate) fn describe(error: ureq::Error) -> String {
         ureq::Error::Timeout(_) => "timed out".to_owned(),
         ureq::Error::Io(error) if error.kind() == ErrorKind::UnexpectedEof => error.kind().to_string(),
         ureq::Error::Io(error) => error.to_string(),
-        ureq::Error::Protocol(_) => "the response is not valid HTTP; check the scheme and the port".to_owned(),
+        ureq::Error::Protocol(_) => {
+            "the response is not valid HTTP; check the scheme and the port".to_owned()
+        }
         other => other.to_string(),
     }
 }

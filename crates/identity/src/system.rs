@@ -40,9 +40,7 @@ pub(crate) fn read_text(path: &Path) -> Result<String, String> {
 /// Opening a pipe would wait for ever.
 fn regular(path: &Path) -> Result<&Path, String> {
     match path.metadata() {
-        Ok(found) if !found.is_file() => {
-            Err(format!("cannot read {}: not a regular file", path.display()))
-        }
+        Ok(found) if !found.is_file() => Err(format!("cannot read {}: not a regular file", path.display())),
         _ => Ok(path),
     }
 }

@@ -19,8 +19,7 @@ const TRIAL: &str = "gracchus-import.trial";
 /// How often brokers are asked after the trial's rule is there: each learns of it in its own time.
 const TRIAL_LOOKS: usize = 10;
 const PAUSE: Duration = Duration::from_millis(50);
-const MIGHT_LOCK_OUT: &str =
-    "ACLs on the cluster resource could lock out the importing user, so no ACL was added: import as a \
+const MIGHT_LOCK_OUT: &str = "ACLs on the cluster resource could lock out the importing user, so no ACL was added: import as a \
      member of super.users, which must also list the nodes";
 
 /// How whoever imports stands to the rules that are to come.
@@ -64,7 +63,11 @@ impl Import<'_> {
     async fn make_user(&self, user: &User) -> Result<Outcome, ClientError> {
         match self.credential_of(user).await? {
             Some(it) if u32::try_from(it.iterations) == Ok(user.iterations) => return Ok(Outcome::There),
-            Some(_) => return Ok(Outcome::Conflict("the target has a different credential".to_owned())),
+            Some(_) => {
+                return Ok(Outcome::Conflict(
+                    "the target has a different credential".to_owned(),
+                ));
+            }
             None => {}
         }
         let imported = self

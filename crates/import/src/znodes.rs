@@ -97,9 +97,7 @@ impl Znodes {
 
 fn told(error: &Error) -> String {
     match error {
-        Error::NoHosts | Error::Timeout => {
-            "no server responded; TLS ports are not supported".to_owned()
-        }
+        Error::NoHosts | Error::Timeout => "no server responded; TLS ports are not supported".to_owned(),
         Error::AuthFailed => "authentication failed; check the user and password".to_owned(),
         Error::NoAuth => {
             "not authorized to read the znode; authenticate with the brokers' credentials".to_owned()

@@ -1,4 +1,4 @@
-//! A ZooKeeper ensemble in place of the quorum: it elects the controller and keeps the metadata log (ADR 0066).
+//! A ZooKeeper ensemble in place of the quorum: it elects the controller and keeps the metadata log (`docs/design/quorum.md`).
 //!
 //! To the node's part in the quorum the ensemble is one more replica, [`quorum::raft::ENSEMBLE`]; this crate speaks for it.
 //! An [`Ensemble`] holds the node's session on a thread of its own, registers the broker, stands for controller, and while it

@@ -99,10 +99,7 @@ pub(crate) fn take(data: &PartitionData, from: i64) -> Result<Taken, String> {
     };
     match taken.walk(data) {
         Ok(()) => Ok(taken),
-        Err(fault) => Err(format!(
-            "cannot read the batch at offset {}: {fault}",
-            taken.next
-        )),
+        Err(fault) => Err(format!("cannot read the batch at offset {}: {fault}", taken.next)),
     }
 }
 

@@ -31,8 +31,7 @@ const EMPTY_FETCHES: u8 = 30;
 /// The offsets of one append lie no further apart: a segment has to hold them.
 const SPAN_MAX: i64 = i32::MAX as i64;
 
-const REPLACED: &str =
-    "the source was truncated or its topic was recreated; promote the mirror topic as it is \
+const REPLACED: &str = "the source was truncated or its topic was recreated; promote the mirror topic as it is \
      (--source-lost), or delete it to mirror from the start";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -321,9 +320,10 @@ impl PartitionCopy {
             notices.push((NoticeKind::Missed, text));
         }
         if let Some((first, last)) = self.passed_over {
-            let text =
-                format!("the source returned no records for offsets {first} to {last}, possibly due to \
-                     compaction");
+            let text = format!(
+                "the source returned no records for offsets {first} to {last}, possibly due to \
+                     compaction"
+            );
             notices.push((NoticeKind::Missed, text));
         }
         if let Stage::Stopped(why) | Stage::Barred(why) = &self.stage {

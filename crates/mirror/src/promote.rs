@@ -24,8 +24,7 @@ const ROUNDS: usize = 3;
 const SPREADING: Duration = Duration::from_secs(10);
 /// The kind of resource that a topic is.
 const TOPIC: i8 = 2;
-const ORPHAN: &str =
-    "not promoted, because the topic does not exist on the source: delete it, or promote it with \
+const ORPHAN: &str = "not promoted, because the topic does not exist on the source: delete it, or promote it with \
      --source-lost";
 
 impl Mirror {

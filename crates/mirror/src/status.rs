@@ -64,8 +64,10 @@ impl Mirror {
                 )),
                 Some((source, target)) if source < target => Some((
                     NoticeKind::Stopped,
-                    format!("the target ends at offset {target}, the source at {source}: the source was \
-                         truncated"),
+                    format!(
+                        "the target ends at offset {target}, the source at {source}: the source was \
+                         truncated"
+                    ),
                 )),
                 Some(_) => None,
             };

@@ -168,8 +168,7 @@ impl Mirror {
         };
         self.note_absent(&source, known, &mut survey);
         if chosen.is_empty() && survey.notices.is_empty() {
-            let text =
-                "no source topic is selected; a regular expression must match the full name, such as \
+            let text = "no source topic is selected; a regular expression must match the full name, such as \
                  `order.*`";
             survey.note(NoticeKind::Missed, "topics", text);
         }
@@ -215,8 +214,7 @@ impl Mirror {
             .collect::<BTreeSet<_>>()
         {
             if self.selection.has_topic(name) && source.topic(name).is_none_or(|it| it.is_internal) {
-                let text =
-                    "the topic does not exist on the source, is internal, or this user is not authorized to \
+                let text = "the topic does not exist on the source, is internal, or this user is not authorized to \
                      describe it";
                 survey.note(NoticeKind::Stopped, name, text);
             }
@@ -333,9 +331,10 @@ impl Mirror {
                 return Ok(());
             }
         };
-        let text =
-            format!("the target topic is not a mirror topic and has {obstacle}; delete it on the target, or \
-                 exclude it");
+        let text = format!(
+            "the target topic is not a mirror topic and has {obstacle}; delete it on the target, or \
+                 exclude it"
+        );
         survey.note(NoticeKind::Stopped, name, text);
         Ok(())
     }
@@ -353,7 +352,9 @@ impl Mirror {
         let (own, mut remarks) = settings::own(original.entries, copy.replicas());
         if copy.replicas() < original.replicas() && self.selection.replication_factor.is_none() {
             let (fewer, more) = (copy.replicas(), original.replicas());
-            remarks.push(format!("replication factor is {fewer} on the target, {more} on the source"));
+            remarks.push(format!(
+                "replication factor is {fewer} on the target, {more} on the source"
+            ));
         }
         if has > wanted {
             remarks.push(format!("the target has {has} partitions, the source {wanted}"));

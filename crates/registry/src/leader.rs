@@ -1,4 +1,5 @@
-//! Writes `_schemas`. The leader is who holds one transactional id, and whoever wants to write takes it (ADR 0064).
+//! Writes `_schemas`. The leader is who holds one transactional id, and whoever wants to write takes it
+//! (`docs/design/services.md`).
 
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
@@ -154,7 +155,9 @@ impl Leader {
         self.topic.settled().await.map_err(Failure::Passing)?;
         match self.topic.has_read_watched() {
             true => Ok(()),
-            false => Err(Failure::Passing(Fault::store("the written records could not be read back"))),
+            false => Err(Failure::Passing(Fault::store(
+                "the written records could not be read back",
+            ))),
         }
     }
 

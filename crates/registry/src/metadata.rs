@@ -21,10 +21,11 @@ struct Metadata {
 
 /// Metadata as it is stored, so that the same is equal.
 pub(crate) fn tidy_metadata(given: &Value) -> Result<Value, Fault> {
-    let wrong =
-        || Fault::invalid_schema(
-            "metadata must consist of `tags`, `properties` and `sensitive`, and not exceed 64 KiB"
-        );
+    let wrong = || {
+        Fault::invalid_schema(
+            "metadata must consist of `tags`, `properties` and `sensitive`, and not exceed 64 KiB",
+        )
+    };
     let mut metadata = Metadata::deserialize(given).map_err(|_| wrong())?;
     for property in metadata.properties.iter_mut().flat_map(BTreeMap::values_mut) {
         if !property.is_string() {

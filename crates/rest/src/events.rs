@@ -188,10 +188,9 @@ impl Reader {
             indexes = self.chosen.clone();
         }
         if indexes.len() > PARTITIONS_MAX {
-            let message =
-                format!(
-                    "a stream can read at most {PARTITIONS_MAX} partitions; select some with `partition`"
-                );
+            let message = format!(
+                "a stream can read at most {PARTITIONS_MAX} partitions; select some with `partition`"
+            );
             return Err(Failure::new(BAD_REQUEST, message));
         }
         let partition = |index| TopicPartition::new(self.topic.clone(), index);

@@ -40,7 +40,10 @@ impl Schemas {
             Format::Schema(language) => {
                 let (codec, rest) = self.of(bytes)?;
                 if codec.schema_type() != language {
-                    return Err(format!("the format is {}", Format::Schema(codec.schema_type()).name()));
+                    return Err(format!(
+                        "the format is {}",
+                        Format::Schema(codec.schema_type()).name()
+                    ));
                 }
                 match codec.decode(rest, style).map_err(|it| it.to_string())? {
                     // Confluent's proxy names the branch of every union but one at the top level.

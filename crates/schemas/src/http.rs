@@ -166,7 +166,11 @@ fn headers(user_of_url: &str, config: &RegistryConfig) -> Result<Headers, Regist
         ("", "") => String::new(),
         (user, "") => format!("Basic {}", STANDARD.encode(user)),
         ("", token) => format!("Bearer {token}"),
-        _ => return Err(wrong("set either basic authentication credentials or bearer.auth.token, not both")),
+        _ => {
+            return Err(wrong(
+                "set either basic authentication credentials or bearer.auth.token, not both",
+            ));
+        }
     };
     let all = [
         ("Authorization", &authorization),

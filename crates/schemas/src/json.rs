@@ -108,8 +108,7 @@ pub(crate) fn referred<'a>(
     let meant = imports
         .filter(|(name, _)| is_meant(name))
         .max_by_key(|(name, _)| name.len());
-    let (_, text) =
-        meant.ok_or("not among the schema's references; remote schemas are not fetched")?;
+    let (_, text) = meant.ok_or("not among the schema's references; remote schemas are not fetched")?;
     Ok(text)
 }
 

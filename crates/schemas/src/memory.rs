@@ -53,8 +53,7 @@ impl State {
         let (path, query) = request.path.split_once('?').unwrap_or((request.path, ""));
         let path: Vec<String> = path.split('/').skip(1).map(unescape).collect();
         let path: Vec<&str> = path.iter().map(String::as_str).collect();
-        let schema =
-            || serde_json::from_str::<Schema>(request.body).map_err(|_| (42201, "invalid schema"));
+        let schema = || serde_json::from_str::<Schema>(request.body).map_err(|_| (42201, "invalid schema"));
         let how = if query.contains("permanent=true") {
             Deletion::Permanent
         } else {

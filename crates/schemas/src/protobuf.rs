@@ -199,9 +199,7 @@ pub(crate) fn indexes_of(message: &MessageDescriptor) -> Vec<u8> {
 fn split_indexes(payload: &[u8]) -> Result<(&[u8], &[u8]), SerdeError> {
     let mut rest = payload;
     let count @ 0..=NESTING_MAX = read_long(&mut rest)? else {
-        return Err(SerdeError::invalid(
-            "invalid message indexes",
-        ));
+        return Err(SerdeError::invalid("invalid message indexes"));
     };
     for _ in 0..count {
         read_long(&mut rest)?;

@@ -120,11 +120,7 @@ impl Registry {
                 config: &shared.1,
                 deadline,
             };
-            let broken = |_| {
-                Err(RegistryError::Schema(
-                    "the schema parser panicked".to_owned(),
-                ))
-            };
+            let broken = |_| Err(RegistryError::Schema("the schema parser panicked".to_owned()));
             done.tell(catch_unwind(AssertUnwindSafe(|| work(&call))).unwrap_or_else(broken));
         };
         match &self.jobs {

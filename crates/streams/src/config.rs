@@ -358,7 +358,11 @@ mod tests {
     fn what_cannot_be_taken_is_refused_with_what_would_be_right() {
         for (key, value, said) in [
             ("num.threads", "1", "unknown configuration key `num.threads`"),
-            ("consumer.linger.ms", "1", "unknown configuration key `consumer.linger.ms`"),
+            (
+                "consumer.linger.ms",
+                "1",
+                "unknown configuration key `consumer.linger.ms`",
+            ),
             ("producer.client.id", "x", "set `client.id`"),
             ("consumer.group.id", "x", "derived from application.id"),
             ("processing.guarantee", "exactly_once", "or `exactly_once_v2`"),

@@ -162,10 +162,11 @@ impl<K: Data, V: Data> Context<'_, K, V> {
     /// Forwards a record to one child. Children are indexed from 0, in the order in which they were added.
     pub fn forward_to(&mut self, child: usize, record: Record<K, V>) -> Result {
         let count = self.children.len();
-        let missing =
-            || StreamsError::invalid(format!(
+        let missing = || {
+            StreamsError::invalid(format!(
                 "child index {child} is out of range: the processor has {count} children"
-            ));
+            ))
+        };
         let child = self.children.get(child).ok_or_else(missing)?;
         child.borrow_mut().accept(record, self.environment)
     }

@@ -287,7 +287,8 @@ impl Cluster {
 
 pub(crate) fn random() -> Result<[u8; 32], Refusal> {
     let mut bytes = [0; 32];
-    getrandom::fill(&mut bytes).map_err(|_| Refusal::internal("the system random number generator failed"))?;
+    getrandom::fill(&mut bytes)
+        .map_err(|_| Refusal::internal("the system random number generator failed"))?;
     Ok(bytes)
 }
 

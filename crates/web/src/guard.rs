@@ -94,9 +94,7 @@ impl Arrival {
             && is_page;
         match is_from_here || is_link {
             true => Ok(()),
-            false => Err(Refusal::forbidden(
-                "cross-site requests are not allowed",
-            )),
+            false => Err(Refusal::forbidden("cross-site requests are not allowed")),
         }
     }
 

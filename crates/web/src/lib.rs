@@ -1,7 +1,7 @@
 //! What the services over HTTP share: listening, TLS, bounds, signing in, and the guard against other sites.
 //!
-//! The services are clients of the cluster, each request in the name of who sent it (ADR 0063). Nothing here decides
-//! what somebody may do: the cluster does.
+//! The services are clients of the cluster, each request in the name of who sent it (`docs/design/services.md`).
+//! Nothing here decides what somebody may do: the cluster does.
 
 mod address;
 mod aside;

@@ -144,7 +144,9 @@ impl Login {
             _ => return Err(not_taken()),
         };
         match login.ways.is_empty() {
-            true => Err(Refusal::unauthorized("password authentication is disabled; use a token")),
+            true => Err(Refusal::unauthorized(
+                "password authentication is disabled; use a token",
+            )),
             false => Ok(login),
         }
     }
@@ -183,9 +185,7 @@ impl Login {
                 Err(error) => {
                     // Addresses and files are not for who has not signed in.
                     tracing::warn!("cannot verify the credentials of an HTTP request: {error}");
-                    return Err(Refusal::unavailable(
-                        "the cluster is unavailable; retry later",
-                    ));
+                    return Err(Refusal::unavailable("the cluster is unavailable; retry later"));
                 }
             }
         }

@@ -61,7 +61,10 @@ impl Counted {
         Some(match self {
             _ if own < each && together < all => return None,
             Counted::Open(kind) if own >= each => {
-                format!("limit of {each} concurrent {} per user reached; close one first", kind.bounds().2)
+                format!(
+                    "limit of {each} concurrent {} per user reached; close one first",
+                    kind.bounds().2
+                )
             }
             Counted::Open(kind) => format!("server limit of {all} {} reached; retry later", kind.bounds().2),
             _ if own >= each => "per-user memory limit reached; close some of your requests".to_owned(),

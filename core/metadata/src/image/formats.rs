@@ -1,4 +1,4 @@
-//! The levels of what only Gracchus writes, beside Apache Kafka's features (ADR 0059).
+//! The levels of what only Gracchus writes, beside Apache Kafka's features (`docs/design/operations.md`).
 //!
 //! Level 0 is what every version reads, and Apache Kafka too. Whoever writes something that an earlier version would misread
 //! adds a [`Format`], and asks [`Features::allows`] first. The level is a feature in the metadata log, so a version that does
@@ -39,9 +39,7 @@ impl Format {
     /// What it brings, for people.
     pub fn brings(self) -> &'static str {
         match self {
-            Format::Generations => {
-                "a lost node shuts down automatically if it rejoins a recovered quorum"
-            }
+            Format::Generations => "a lost node shuts down automatically if it rejoins a recovered quorum",
         }
     }
 

@@ -58,9 +58,7 @@ const REASONS: &[(&str, Effect)] = &[
     ),
     (
         "sasl.login.",
-        NoSuchPart(
-            "there is no login thread; tokens are fetched and refreshed when a connection needs them",
-        ),
+        NoSuchPart("there is no login thread; tokens are fetched and refreshed when a connection needs them"),
     ),
     (
         "alter.log.dirs.replication.quota.",
@@ -68,9 +66,7 @@ const REASONS: &[(&str, Effect)] = &[
     ),
     (
         "early.start.listeners",
-        NoSuchPart(
-            "controller listeners always start before ACLs are loaded, and broker listeners after",
-        ),
+        NoSuchPart("controller listeners always start before ACLs are loaded, and broker listeners after"),
     ),
     ("remote. local.retention. tiered", NotServedYet("tiered storage")),
     (

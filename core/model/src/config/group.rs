@@ -103,8 +103,7 @@ pub fn validate_group_configs<'a>(
                 let known = limit("group.streams.assignors").unwrap_or_default();
                 if !known.split(',').any(|known| known.trim() == text) {
                     // Apache Kafka's tests know the first words.
-                    let why =
-                        format!("'{text}' is not a registered task assignor; supported: {known}");
+                    let why = format!("'{text}' is not a registered task assignor; supported: {known}");
                     return Err(refused(why));
                 }
             }

@@ -1,4 +1,4 @@
-//! An ensemble of ZooKeeper in place of the voters (ADR 0066).
+//! An ensemble of ZooKeeper in place of the voters (`docs/design/quorum.md`).
 //!
 //! The ensemble is the one voter of such a quorum, and never leads: it appoints who does, and what it has is committed. Who
 //! is appointed first fetches from it until its own log is the same. From then on the ensemble fetches from that node, like
@@ -19,8 +19,7 @@ pub const ENSEMBLE: ReplicaKey = ReplicaKey {
 };
 
 /// What follows the words on a history that contradicts this node's.
-pub(super) const RESTORED: &str =
-    "; ZooKeeper was restored from an old backup; this node's log is unchanged; see \"Leaving ZooKeeper\" in \
+pub(super) const RESTORED: &str = "; ZooKeeper was restored from an old backup; this node's log is unchanged; see \"Leaving ZooKeeper\" in \
      docs/operations/zookeeper.md";
 
 fn ensemble() -> Node {
@@ -67,10 +66,9 @@ impl Raft {
         let Some(first) = known.filter(|first| self.is_of_ensemble() && *first != leader) else {
             return false;
         };
-        let why =
-            format!(
-                "node {leader} claims controller epoch {epoch}, which belonged to node {first}{RESTORED}"
-            );
+        let why = format!(
+            "node {leader} claims controller epoch {epoch}, which belonged to node {first}{RESTORED}"
+        );
         scene.out.push(Output::Halt(why));
         true
     }

@@ -59,7 +59,9 @@ impl LogCopy {
         copy.epoch = remembered.unwrap_or_default().max(copy.end.epoch);
         let durable = synced::read(disk_of, dir)?;
         if copy.end.offset < durable {
-            copy.damage.push(format!("the log is incomplete: it was synced up to offset {durable}"));
+            copy.damage.push(format!(
+                "the log is incomplete: it was synced up to offset {durable}"
+            ));
         }
         Ok(copy)
     }

@@ -1,4 +1,4 @@
-//! A quorum whose majority is lost begins anew, from the best copy of its log that is left (ADR 0058).
+//! A quorum whose majority is lost begins anew, from the best copy of its log that is left (`docs/design/quorum.md`).
 //!
 //! Nothing here runs while a node does. [`LogCopy`] reads, [`Recovery::plan`] decides, and [`Recovery::write`] and [`join`]
 //! put another folder in the place of the log, whole or not at all.

@@ -123,7 +123,7 @@ pub(crate) fn lead(opening: OpenMember) -> Result<Opened, OpenError> {
         }
     }
     if replay.in_transaction() {
-        let abort = [Replay::abort("the leader that began it is gone")];
+        let abort = [Replay::abort("controller failover")];
         let position = quorum.propose(&abort, RecordVersions::of(&replay.image().features), NOW)?;
         replay.apply_batch(&abort, position).unwrap();
         quorum.sync(NOW)?;

@@ -27,9 +27,7 @@ pub enum Breach {
         end: Offset,
     },
     /// Two processes would write in one epoch.
-    #[error(
-        "elected leader in epoch {epoch}, but the log already contained epoch {found} at broker startup"
-    )]
+    #[error("elected leader in epoch {epoch}, but the log already contained epoch {found} at broker startup")]
     EpochAgain {
         /// The epoch of the leadership.
         epoch: LeaderEpoch,

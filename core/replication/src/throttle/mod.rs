@@ -1,4 +1,4 @@
-//! How fast replicas that are not in sync are copied, into a broker or out of it (ADR 0053).
+//! How fast replicas that are not in sync are copied, into a broker or out of it (`docs/design/replication.md`).
 //!
 //! Two throttles stand side by side: the rate that an operator has set for the replicas that a topic lists (KIP-73), and for
 //! what a reassignment adds a rate that follows the latency of producers. Neither ever concerns a replica in sync.

@@ -27,10 +27,7 @@ fn a_mistake_is_told_by_its_place_and_with_no_word_of_the_text() {
         ("", "expected a login module name at line 1, column 1"),
         ("m hunter2;", "expected `required` at line 1, column 3"),
         ("m required hunter2;", "expected `=` at line 1, column 19"),
-        (
-            "m required\n a=;",
-            "expected a quoted value at line 2, column 4",
-        ),
+        ("m required\n a=;", "expected a quoted value at line 2, column 4"),
         (
             "m required a=\"hunter2;",
             "expected a closing quote at line 1, column 14",

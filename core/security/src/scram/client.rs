@@ -64,7 +64,8 @@ impl ScramClient {
     }
 
     fn prove(&mut self, answer: &[u8]) -> Result<String, Refusal> {
-        let first = ServerFirst::read(answer).ok_or_else(|| Refusal::openly("the server sent a malformed SCRAM message"))?;
+        let first = ServerFirst::read(answer)
+            .ok_or_else(|| Refusal::openly("the server sent a malformed SCRAM message"))?;
         if first.nonce.strip_prefix(&self.nonce.0).is_none_or(str::is_empty) {
             return Err(Refusal::openly("the server's nonce does not match the client's"));
         }

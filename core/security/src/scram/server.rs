@@ -200,7 +200,9 @@ impl<A: Accounts> ScramServer<A> {
         // franz-go before 1.22.3 leaves out whom it acts as, which can only be the user himself.
         let is_shortened = last.header == b"n,," && challenge.header.starts_with("n,");
         if last.header != challenge.header.as_bytes() && !is_shortened {
-            return Err(self.refusal("the GS2 header in the SCRAM client-final message differs from the first"));
+            return Err(
+                self.refusal("the GS2 header in the SCRAM client-final message differs from the first")
+            );
         }
         let (mechanism, name) = (self.mechanism, challenge.name);
         let token = match challenge.claim {
@@ -231,7 +233,9 @@ impl<A: Accounts> ScramServer<A> {
                 let reason = format!("the credentials of user {name:?} changed during authentication");
                 return Err(self.refusal(reason).with_user(&name));
             }
-            Claim::Token if !fits => return Err(self.refusal(format!("invalid HMAC for delegation token {name:?}"))),
+            Claim::Token if !fits => {
+                return Err(self.refusal(format!("invalid HMAC for delegation token {name:?}")));
+            }
             _ if expires_ms.is_some_and(|end| end <= now_ms) => {
                 return Err(self.refusal(format!("delegation token {name:?} has expired")));
             }

@@ -348,7 +348,10 @@ fn a_user_who_is_removed_between_the_two_messages_is_refused() {
     let mut server = ScramServer::new(Sha256, Once(Cell::new(true)), Nonce(SERVER_NONCE.to_owned()));
     server.step(CLIENT_FIRST.as_bytes(), 0).unwrap();
     let refusal = server.step(CLIENT_FINAL.as_bytes(), 0).unwrap_err();
-    assert!(refusal.reason.contains("changed during authentication"), "{refusal}");
+    assert!(
+        refusal.reason.contains("changed during authentication"),
+        "{refusal}"
+    );
 }
 
 #[test]

@@ -886,8 +886,5 @@ fn rule_121_what_the_disk_does_not_deliver_is_damage_of_its_segment() {
         ..SimFaults::default()
     });
     let error = (0..10).find_map(|_| cleaning.step().err()).unwrap();
-    assert!(
-        error.to_string().starts_with("cannot read segment 0"),
-        "{error}"
-    );
+    assert!(error.to_string().starts_with("cannot read segment 0"), "{error}");
 }

@@ -1,4 +1,4 @@
-//! A copy of a log in another folder, made file by file while the log goes on (ADR 0054).
+//! A copy of a log in another folder, made file by file while the log goes on (`docs/design/operations.md`).
 //!
 //! Each step looks at the log anew: what retention, compaction, a repair or a cut has taken away since goes from the copy too,
 //! and what is new is added. Everything is made durable and read back from the disk before it counts. No file stays open

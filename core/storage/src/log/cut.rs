@@ -104,9 +104,9 @@ impl Log {
     /// who has told nobody.
     pub fn take_back(&mut self, offset: Offset, now_ms: i64) -> Result<(), ReadError> {
         if offset < self.synced_offset() {
-            return Err(io::Error::other(
-                "synced records cannot be removed without a prepared truncation"
-            ).into());
+            return Err(
+                io::Error::other("synced records cannot be removed without a prepared truncation").into(),
+            );
         }
         self.truncate_to(offset, now_ms)
     }

@@ -390,8 +390,7 @@ mod tests {
             OpenError::Disk { path, error }.to_string()
         };
         assert!(
-            told(io::ErrorKind::StorageFull)
-                .ends_with("; free up disk space and restart; no data is lost")
+            told(io::ErrorKind::StorageFull).ends_with("; free up disk space and restart; no data is lost")
         );
         assert!(!told(io::ErrorKind::PermissionDenied).contains("disk space"));
     }

@@ -1,5 +1,5 @@
 //! Copies of another cluster's batches: they keep offsets, times and bytes, and are appended where the log ends or not at all
-//! (ADR 0067).
+//! (`docs/design/replication.md`).
 //!
 //! They are judged by whether they can be read. What only governs new records (keys, times, the codec) was the source's
 //! business.
@@ -74,11 +74,17 @@ fn check_header(batch: &Batch, next: Offset) -> Result<(), String> {
     let (base, attributes) = (header.base_offset, header.attributes);
     let (count, span) = (header.record_count, i64::from(header.last_offset_delta) + 1);
     if base < next {
-        Err(format!("mirrored batch at offset {base}, expected at least {next}"))
+        Err(format!(
+            "mirrored batch at offset {base}, expected at least {next}"
+        ))
     } else if span < 1 || !(0..=span).contains(&i64::from(count)) {
-        Err(format!("invalid record count {count} for a range of {span} offsets"))
+        Err(format!(
+            "invalid record count {count} for a range of {span} offsets"
+        ))
     } else if base.0 > OFFSET_MAX - span {
-        Err(format!("mirrored batch at offset {base} exceeds the maximum offset {OFFSET_MAX}"))
+        Err(format!(
+            "mirrored batch at offset {base} exceeds the maximum offset {OFFSET_MAX}"
+        ))
     } else if attributes.unknown_bits() != 0 {
         Err("unknown attribute bits are set".to_owned())
     } else if header.producer_id != Producer::NONE.id {

@@ -545,13 +545,10 @@ impl Opening {
         if log_start_offset > self.log_end_offset || self.segments.is_empty() {
             // All that was kept is gone, or none of it was (rule 100).
             if log_start_offset > self.log_end_offset && self.log_end_offset > base {
-                let end = self.log_end_offset;
-                self.report.fault(|| {
-                    format!(
-                        "the checkpointed log start offset {log_start_offset} is past the log end offset; \
-                         deleted offsets {base} to {end}"
-                    )
-                });
+                let (start, end) = (log_start_offset, self.log_end_offset);
+                let what = format!("the checkpointed log start offset {start} is past the log end offset");
+                self.report
+                    .fault(|| format!("{what}; deleted offsets {base} to {end}"));
             }
             log_start_offset = checkpoint.log_start_offset.max(self.log_end_offset);
             remove_segments(&std::mem::take(&mut self.segments))?;

@@ -1,4 +1,5 @@
-//! The resume point of a log: where in a segment recovery may begin, and what it would have learned until there (ADR 0042).
+//! The resume point of a log: where in a segment recovery may begin, and what it would have learned until there
+//! (`docs/design/storage.md`).
 //!
 //! A point is taken from memory, written under another name by who syncs the log, and put in place once it is durable with
 //! the indexes and a recovery point covers it. It only ever saves reading: the log has to be whole without it.

@@ -31,7 +31,7 @@ impl Log {
         })
     }
 
-    /// What the active segment has, if anything: no start has to have read it (ADR 0042).
+    /// What the active segment has, if anything: no start has to have read it (`docs/design/storage.md`).
     pub fn active_part(&self) -> Option<SealedSegment> {
         let segment = self.active();
         (segment.size() > 0 && !self.is_offline()).then(|| SealedSegment {

@@ -286,7 +286,7 @@ impl Rules<'_> {
         if self.origin == Origin::Client && header.attributes.timestamp_type() == TimestampType::LogAppendTime
         {
             return refused(
-                "producers cannot set the timestamp type to LogAppendTime; this topic uses CreateTime"
+                "producers cannot set the timestamp type to LogAppendTime; this topic uses CreateTime",
             );
         }
         let claimed = header.max_timestamp;

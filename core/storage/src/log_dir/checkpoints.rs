@@ -86,10 +86,7 @@ impl CheckpointFiles {
                 "replication-offset-checkpoint",
                 "the high watermarks are unknown; partitions fall back to their log end offsets",
             ),
-            compacted: CheckpointFile::new(
-                "cleaner-offset-checkpoint",
-                "compaction progress is unknown",
-            ),
+            compacted: CheckpointFile::new("cleaner-offset-checkpoint", "compaction progress is unknown"),
         }
     }
 
@@ -212,7 +209,9 @@ impl LogDir {
             return Ok(Ok(None));
         };
         if content.is_empty() && self.is_filled(file)? {
-            return Ok(Err("the file is empty, but the log directory has partitions".to_owned()));
+            return Ok(Err(
+                "the file is empty, but the log directory has partitions".to_owned()
+            ));
         }
         Ok(parse_offsets(&content)
             .map(Some)

@@ -1,4 +1,4 @@
-//! The folders of a replica that moves between two log directories, and what a start makes of them (ADR 0054).
+//! The folders of a replica that moves between two log directories, and what a start makes of them (`docs/design/operations.md`).
 //!
 //! Each line is durable before the next begins, and nothing is appended from the second to the fourth:
 //!

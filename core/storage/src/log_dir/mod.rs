@@ -194,9 +194,8 @@ impl LogDir {
     /// then be opened as it is, whatever a crash has left in it.
     pub fn mark_clean_shutdown(&self, broker_epoch: BrokerEpoch) -> io::Result<()> {
         let unrecovered = |(partition, shutdown): (&TopicPartition, &Shutdown)| {
-            (*shutdown == Shutdown::Unclean).then(|| format!(
-                "the log of {partition} has not been recovered yet"
-            ))
+            (*shutdown == Shutdown::Unclean)
+                .then(|| format!("the log of {partition} has not been recovered yet"))
         };
         if let Some(why) = locked(&self.unopened).iter().find_map(unrecovered) {
             return Err(io::Error::other(why));

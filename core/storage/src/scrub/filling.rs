@@ -157,10 +157,7 @@ impl Filling {
             return match (self.has_gaps, is_size_unknown) {
                 (true, _) => Err(Unfit::Incomplete),
                 (false, true) => Ok(Likeness::Same),
-                (false, false) => Err(Unfit::Different(format!(
-                    "{} bytes, expected {room}",
-                    self.bytes
-                ))),
+                (false, false) => Err(Unfit::Different(format!("{} bytes, expected {room}", self.bytes))),
             };
         }
         // Noting a delete horizon makes a batch larger too.

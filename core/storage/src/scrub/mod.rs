@@ -1,4 +1,5 @@
-//! Scrubbing: sealed segments are read back from the disk, and what is damaged is replaced with a peer's copy (ADR 0039).
+//! Scrubbing: sealed segments are read back from the disk, and what is damaged is replaced with a peer's copy
+//! (`docs/design/storage.md`).
 //!
 //! A [`Check`] reads one segment and changes nothing. It holds neither the log's lock nor the cleaner's gate, so its
 //! [`Findings`] count only while [`Log::still_has`] confirms them. A [`Filling`] judges what a peer has for one [`Hole`]; a

@@ -120,7 +120,7 @@ pub(crate) fn can_hold(base: Offset, offset: Offset) -> bool {
 }
 
 /// Whether no segment with that base could end at `next`, whatever it held. Behind an empty segment that is how a log gets over
-/// a wide gap: it cannot be a segment that has lost its records (ADR 0067).
+/// a wide gap: it cannot be a segment that has lost its records (`docs/design/replication.md`).
 pub(crate) fn is_leap(base: Offset, next: Offset) -> bool {
     next.0.saturating_sub(base.0) > i64::from(i32::MAX)
 }

@@ -1,6 +1,6 @@
 //! What a segment held when its log was opened. Anything may have happened to that while no process looked after it, and a
 //! start does not read it. Records leave as ranges of files, to clients of which many verify no checksum: so each batch of
-//! it is verified before it leaves for the first time (ADR 0039).
+//! it is verified before it leaves for the first time (`docs/design/storage.md`).
 
 use std::ops::Range;
 use std::sync::Mutex;

@@ -477,7 +477,9 @@ impl Segment {
             entry.last_offset
         };
         if first < next_offset || relative(self.files.base_offset, entry.last_offset).is_none() {
-            return Ok(Some(format!("out of order offset {first}: the next offset is {next_offset}")));
+            return Ok(Some(format!(
+                "out of order offset {first}: the next offset is {next_offset}"
+            )));
         }
         match how.checksums {
             Checksums::Verified => Ok(verify(file, entry)?.err().map(|error| error.to_string())),

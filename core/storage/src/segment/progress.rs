@@ -1,4 +1,5 @@
-//! All that reading a segment up to some batch would tell, as bytes and back: recovery goes on from there (ADR 0042).
+//! All that reading a segment up to some batch would tell, as bytes and back: recovery goes on from there
+//! (`docs/design/storage.md`).
 //!
 //! Nothing of it is believed unless the segment has that very batch at that place, and its index files their newest entries.
 

@@ -163,11 +163,12 @@ impl Message {
         let mut rest = decompress_legacy(codec, self.magic, value, limit.record)?;
         let mut records = Vec::new();
         while !rest.is_empty() {
-            let message =
-                Message::parse(&rest).map_err(|_| RecordError::Legacy("corrupt inner message"))?;
+            let message = Message::parse(&rest).map_err(|_| RecordError::Legacy("corrupt inner message"))?;
             rest = rest.slice(message.bytes.len()..);
             if message.magic != self.magic {
-                return Err(RecordError::Legacy("inner message magic does not match the wrapper's"));
+                return Err(RecordError::Legacy(
+                    "inner message magic does not match the wrapper's",
+                ));
             }
             if message.codec()? != Codec::None {
                 return Err(RecordError::Legacy("nested compressed message"));

@@ -353,7 +353,7 @@ fn a_version_the_message_does_not_have_is_refused() {
 fn a_header_of_an_unknown_api_is_refused_and_one_of_an_unknown_version_is_read() {
     let read = |bytes: &str| RequestHeader::read_any(&mut Reader::new(unhex(&bytes.replace(' ', "")).into()));
     let unknown = DecodeReason::UnknownKey {
-        kind: "api key",
+        kind: "API key",
         key: 4,
     };
     assert_eq!(reason(read("0004 0000 00000001 ffff")), unknown);

@@ -134,7 +134,7 @@ fn a_secured_node_serves_those_who_may_and_tells_the_others_why_not() {
 
 fn strangers_are_told_what_to_try(node: &Secured) {
     node.settings("plain", "security.protocol=PLAINTEXT");
-    node.until("plain", "topic list", 1, "the listener speaks TLS");
+    node.until("plain", "topic list", 1, "the listener requires TLS");
     node.settings("nameless", "security.protocol=SSL");
     node.until("nameless", "topic list", 1, "sasl.mechanism to SCRAM-SHA-");
     node.login("guess", "admin", "sesame");
@@ -157,7 +157,7 @@ fn users_come_with_a_password(node: &Secured) {
         "alice",
         "user list",
         1,
-        "without the right Describe on the cluster",
+        "not authorized: needs Describe on the cluster",
     );
 }
 
@@ -166,7 +166,7 @@ fn rules_decide(node: &Secured) {
     node.admin("acl add alice --producer --topic ord --prefix");
     node.until("alice", "produce orders -v one", 0, "");
     let read = "consume orders --from-beginning --until-end";
-    node.until("alice", read, 1, "without the right Read on topic `orders`");
+    node.until("alice", read, 1, "not authorized: needs Read on topic `orders`");
     node.admin("acl add alice --consumer --topic orders --group readers");
     node.until("alice", read, 0, "one");
     node.until(

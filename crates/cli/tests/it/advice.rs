@@ -75,7 +75,11 @@ fn a_mistake_is_told_with_what_would_be_right() {
         ("consume t --offset 1798224258000", 1, "write @1798224258000"),
         ("group reset g -t t --to 1798224258000", 0, "write @1798224258000"),
         ("group reset g -t t --to -1h", 0, "--execute --yes"),
-        ("group reset g -t t --to latest --execute", 0, "reset the offsets of group g\n"),
+        (
+            "group reset g -t t --to latest --execute",
+            0,
+            "reset the offsets of group g\n",
+        ),
     ] {
         let done = on(&dev, line);
         assert!(done.code == code && done.err.contains(words), "{line}: {done:?}");

@@ -93,6 +93,10 @@ fn a_producer_that_was_shut_out_does_not_end_well() {
     run(&words(&line), "").ok();
     let done = Done::of(child.wait_with_output().unwrap());
     assert_eq!(done.code, 1, "{done:?}");
-    assert!(done.err.contains("another producer uses the same transactional id"), "{done:?}");
+    assert!(
+        done.err
+            .contains("another producer uses the same transactional id"),
+        "{done:?}"
+    );
     assert_aborted(&dev);
 }

@@ -52,13 +52,14 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
     until("all replicas", || column(&on, "replicas") == [5; 3]);
 
     until_it(&on, "broker drain 3 --plan", |done| {
-        done.code == 0 && done.out.matches("broker 3 is drained").count() == 4
+        done.code == 0 && done.out.matches("broker 3 is draining").count() == 4
     });
-    let why = "cannot leave broker 3: three-0: its replication factor is 3, and the brokers that stay are 2";
+    let why =
+        "blocked on broker 3: three-0: replication factor 3 exceeds the number of remaining brokers (2)";
     let is_stuck = |done: &Done| done.code == 3 && done.out.contains(why);
     until_it(&on, "broker drain 3", is_stuck);
     until_it(&on, "broker remove 3", |done| {
-        done.code == 1 && done.err.contains("still holds replicas of three-0;")
+        done.code == 1 && done.err.contains("still hosts replicas of three-0;")
     });
     until("the balancer says why", || {
         on("broker list").out.contains("such as three-0 of broker 3")
@@ -82,7 +83,7 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
             .contains("replicas, broker 3 has 0")
     });
     until_it(&on, "cluster balance", |done| {
-        done.code == 0 && done.out == "the cluster is even\n"
+        done.code == 0 && done.out == "the cluster is balanced\n"
     });
     until("even replicas", || column(&on, "replicas") == [5; 3]);
     on("cluster balance --resume").ok();

@@ -72,11 +72,7 @@ fn a_cluster_goes_on_with_its_data_whatever_was_done_to_its_nodes() {
 
     assert_eq!(cluster.tell(&["kill", "1"]), "killed node 1\n");
     assert_eq!(cluster.tell(&["stop"]), "node 1 was not running\n");
-    assert!(
-        cluster
-            .tell(&["start", "1"])
-            .starts_with("started node 1 (log: ")
-    );
+    assert!(cluster.tell(&["start", "1"]).starts_with("started node 1 (log: "));
     // On a busy machine a start takes longer than a tool waits.
     assert!((0..20).any(|_| on(&["topic", "list"]).out.contains("kept")));
 

@@ -317,7 +317,11 @@ fn a_security_variable_that_cannot_be_honoured_stops_the_start_before_the_format
             "KAFKA_CLIENT_PASSWORDS",
         ),
         ("PLAINTEXT", SSL_FILES, "KAFKA_SSL_KEYSTORE_FILENAME"),
-        ("PLAINTEXT", "KAFKA_CLUSTER_ID=other", "names another cluster"),
+        (
+            "PLAINTEXT",
+            "KAFKA_CLUSTER_ID=other",
+            "specifies a different cluster id",
+        ),
         (
             "PLAINTEXT",
             "ALLOW_PLAINTEXT_LISTENER=no",

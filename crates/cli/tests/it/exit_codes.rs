@@ -58,7 +58,7 @@ fn what_is_wrong_by_itself_ends_with_2_whoever_finds_it() {
     );
     let check = || run(&["config", "check", name], "").ok();
     let told = check();
-    let repeated = format!("{name}:6: num.io.threads is without effect: {name}:7 sets it again");
+    let repeated = format!("{name}:6: num.io.threads has no effect: it is overridden by {name}:7");
     let unformatted = format!(
         "not formatted yet: {}; run `gracchus storage format --standalone",
         data.display()

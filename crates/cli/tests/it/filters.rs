@@ -24,7 +24,12 @@ fn an_empty_result_names_its_cause() {
         ("json --where status:PAID", 1, "accepts PATH, PATH=TEXT", 0),
         ("json --where value.status=PAID", 1, "as in `status`", 0),
         ("json --where totl=1", 1, "fields include status, total", 0),
-        ("json --where error", 0, "field `error` not found in any record", 0),
+        (
+            "json --where error",
+            0,
+            "field `error` not found in any record",
+            0,
+        ),
         ("json --where status=PAID --key b", 0, "0 of 2 records matched", 0),
         ("json --where total=19.90 --where status=paid -i", 0, "", 1),
         (

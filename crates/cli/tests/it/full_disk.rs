@@ -48,7 +48,10 @@ fn fill_and_free(folder: TempDir) {
     dev.run(&["consume", "t", "-g", "old", "-f", "-n", "1"]).ok();
     // What does not fit is left out.
     let _ = std::fs::write(&ballast, vec![1; 60 << 20]);
-    while !dev.logged().contains("records are refused until there is room") {}
+    while !dev
+        .logged()
+        .contains("rejecting writes until disk space is freed")
+    {}
 
     let told = |arguments: &[&str], what: &str| {
         let mut child = begin(&[arguments, &["-b", &dev.server]].concat());
@@ -67,5 +70,5 @@ fn fill_and_free(folder: TempDir) {
     let read = consumer.wait_with_output().unwrap();
     assert_eq!(String::from_utf8(read.stdout).unwrap(), "before\nafter\n");
     dev.begin_stop();
-    while !dev.logged().contains("records are taken again") {}
+    while !dev.logged().contains("accepting writes again") {}
 }

@@ -270,7 +270,10 @@ fn our_own_commands_tell_people_and_programs() {
     assert!(sentence.starts_with("wrote 20 records in "), "{sentence}");
     let refused = dev.run(&["perf", "produce", "t", "--rate", "0"]);
     assert_eq!(refused.code, 2);
-    assert!(refused.err.contains("--rate must be greater than 0"), "{refused:?}");
+    assert!(
+        refused.err.contains("--rate must be greater than 0"),
+        "{refused:?}"
+    );
 }
 
 #[test]

@@ -80,11 +80,19 @@ fn a_copy_keeps_every_part_of_a_record_and_goes_on_where_it_was() {
     let interrupted = copy(&all[..cut]);
     assert_eq!(interrupted.code, 1, "{interrupted:?}");
     assert!(
-        interrupted.err.contains("wrote 1 record to to; run the same command"),
+        interrupted
+            .err
+            .contains("wrote 1 record to to; run the same command"),
         "{interrupted:?}"
     );
-    assert_eq!(copy(&all).err, "wrote 3 records to to; 1 was written by an earlier run\n");
-    assert_eq!(copy(&all).err, "wrote 0 records to to; 4 were written by an earlier run\n");
+    assert_eq!(
+        copy(&all).err,
+        "wrote 3 records to to; 1 was written by an earlier run\n"
+    );
+    assert_eq!(
+        copy(&all).err,
+        "wrote 0 records to to; 4 were written by an earlier run\n"
+    );
     assert_eq!(read("to"), read("from"));
 }
 
@@ -97,19 +105,26 @@ fn resume_writes_the_same_input_on_and_refuses_any_other() {
     let read = || dev.run(&["consume", "days", "-f", "-e"]).ok();
     dev.run_with(&resume, "1\n2\n3\n").ok();
     let grown = dev.run_with(&resume, "1\n2\n3\n4\n");
-    assert_eq!(grown.err, "wrote 1 record to days; 3 were written by an earlier run\n");
+    assert_eq!(
+        grown.err,
+        "wrote 1 record to days; 3 were written by an earlier run\n"
+    );
     for other in ["5\n6\n7\n8\n9\n", "5\n", "1\n2\n"] {
         for done in [
             dev.run_with(&resume, other),
             dev.run_from(&resume, other.as_bytes()),
         ] {
             assert_eq!(done.code, 1, "{other:?}: {done:?}");
-            let words = "differs from that of the earlier run; to produce it from the beginning, use --resume";
+            let words =
+                "differs from that of the earlier run; to produce it from the beginning, use --resume";
             assert!(done.err.contains(words), "{done:?}");
         }
     }
     let json = dev.run_with(&[&resume[..], &["-i", "json"]].concat(), "{\"value\":\"1\"}\n");
-    assert!(json.code == 1 && json.err.contains("input format `text`"), "{json:?}");
+    assert!(
+        json.code == 1 && json.err.contains("input format `text`"),
+        "{json:?}"
+    );
     assert_eq!(read(), "1\n2\n3\n4\n");
     dev.run(&["topic", "delete", "days"]).ok();
     dev.run(&["topic", "create", "days"]).ok();
@@ -172,8 +187,8 @@ fn a_group_is_moved_to_a_time_as_people_write_it_and_not_without_a_word_to_where
         reset("latest", &[]);
     }
     for (to, words) in [
-        ("@1704110", "read every one again"),
-        ("-15m", "skip all there are"),
+        ("@1704110", "consume all records again"),
+        ("-15m", "skip all records"),
         ("7", "higher than latest"),
     ] {
         let (code, err, offset) = reset(to, &[]);
@@ -265,7 +280,10 @@ fn records_are_deleted_before_an_offset_or_all_of_them() {
     let dev = Dev::start();
     dev.run_with(&["produce", "t"], "1\n2\n3\n4\n").ok();
     let delete = |which: &[&str]| dev.run(&[&["records", "delete", "t:0"], which].concat());
-    assert_eq!(delete(&["--before", "2"]).ok(), "t-0: log start offset is now 2\n");
+    assert_eq!(
+        delete(&["--before", "2"]).ok(),
+        "t-0: log start offset is now 2\n"
+    );
     assert_eq!(dev.run(&["consume", "t", "-f", "-e"]).ok(), "3\n4\n");
     let beyond = delete(&["--before", "5"]);
     assert_eq!(beyond.code, 1, "{beyond:?}");

@@ -202,7 +202,12 @@ fn a_cluster_goes_on_without_its_majority_which_is_told_so_when_it_comes_back() 
     nodes.serves(4);
     let read = |done: &Done| done.out == "before\nafter\n";
     nodes.ask_until(4, "consume kept --from-beginning --until-end", read);
-    assert!(nodes.ask(4, "upgrade undo", "").err.contains("no way back"));
+    assert!(
+        nodes
+            .ask(4, "upgrade undo", "")
+            .err
+            .contains("cannot be downgraded")
+    );
 }
 
 fn the_lost_come_back(nodes: &mut Nodes, generation: &str) {
@@ -223,7 +228,7 @@ fn the_lost_come_back(nodes: &mut Nodes, generation: &str) {
         nodes
             .recover(2, &["--execute"])
             .err
-            .contains("was recovered already")
+            .contains("was already recovered")
     );
     for id in 2..=3 {
         let joined = nodes.recover(id, &["--join", generation, "--execute"]).ok();
@@ -283,6 +288,6 @@ fn an_upgrade_waits_to_be_finalised_and_says_what_can_be_undone() {
 
     nodes.ask_until(1, "topic create single --if-not-exists", is_done);
     let no = nodes.ask_until(1, "cluster can-restart 1 --wait 2m", |done| done.code == 3);
-    assert!(no.contains("only replica there: single-0"), "{no}");
+    assert!(no.contains("only replica on this node: single-0"), "{no}");
     nodes.ask_until(1, "cluster can-restart 1 --allow-unavoidable", is_done);
 }

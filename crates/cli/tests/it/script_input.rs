@@ -107,7 +107,7 @@ fn removed_flags_work_with_a_note() {
         assert_says(
             &done,
             0,
-            "removed --broker-list. The old name of --bootstrap-server.",
+            "removed --broker-list. Former name of --bootstrap-server.",
         );
         assert!(
             done.out.contains(output) && !done.out.contains("note:"),

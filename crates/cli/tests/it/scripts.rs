@@ -224,20 +224,12 @@ fn a_recovery_tells_by_its_words_and_its_end_what_it_came_upon() {
     )
     .ok();
     let recover = || run(&["storage", "recover", "-c", file], "");
-    assert!(
-        recover()
-            .ok()
-            .contains(": unclean shutdown; nothing to recover")
-    );
-    assert!(
-        recover()
-            .ok()
-            .contains(": clean shutdown; nothing to recover")
-    );
+    assert!(recover().ok().contains(": unclean shutdown; nothing to recover"));
+    assert!(recover().ok().contains(": clean shutdown; nothing to recover"));
     std::fs::write(data.join("gracchus-journal"), "not what was there").unwrap();
     let damaged = recover();
     assert_eq!(damaged.code, 3, "{damaged:?}");
-    assert!(damaged.out.contains("gracchus-journal is damaged"), "{damaged:?}");
+    assert!(damaged.out.contains("gracchus-journal is corrupt"), "{damaged:?}");
     assert!(
         damaged.out.contains("is now in a clean shutdown state"),
         "{damaged:?}"
@@ -257,7 +249,10 @@ fn a_recovery_without_one_of_its_directories_does_not_end_well() {
     let missing = format!("{} could not be opened: see above", disks.second().display());
     assert!(done.code == 1 && done.err.contains(&missing), "{done:?}");
     assert!(done.out.contains("missing or not mounted?"), "{done:?}");
-    assert!(done.out.contains("data is now in a clean shutdown state"), "{done:?}");
+    assert!(
+        done.out.contains("data is now in a clean shutdown state"),
+        "{done:?}"
+    );
 }
 
 #[test]
@@ -276,10 +271,10 @@ fn mistakes_show_the_flags_and_end_with_1() {
     }
     let not_served = run(&["kafka-jmx.sh", "--list"], "");
     assert_eq!((not_served.code, not_served.err.lines().count()), (1, 1));
-    let words = "kafka-jmx is not served yet; of Kafka's scripts this version serves kafka-topics, ";
+    let words = "kafka-jmx is not supported yet; this version supports these Kafka scripts: kafka-topics, ";
     assert!(not_served.err.contains(words), "{not_served:?}");
     let newest = run(&["connect-internal-topics.sh"], "");
-    assert!(newest.err.contains("is not served yet"), "{newest:?}");
+    assert!(newest.err.contains("is not supported yet"), "{newest:?}");
     let version = run(&["kafka-topics", "--version"], "").ok();
     assert!(version.starts_with("4.4.0"), "{version}");
 }

@@ -114,7 +114,7 @@ fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
     assert!(
         run(&["config", "check", &first], "")
             .ok()
-            .contains("unsecured (loopback only): there is no authorizer")
+            .contains("unsecured (loopback only): no authorizer is configured")
     );
     let early = format(&second, &[]);
     assert!(
@@ -242,7 +242,7 @@ fn over_http_a_secured_node_wants_a_sign_in_and_gives_nobody_its_own_rights() {
     assert!(check().contains(&format!("rest.listener {url} has no authentication")));
     let users = ["admin2", "eve2"].map(|name| format!("SCRAM-SHA-512=[name={name},password=sesame]"));
     format(&file, &["--add-scram", &users[0], "--add-scram", &users[1]]).ok();
-    assert!(check().contains("takes passwords or tokens in clear text"));
+    assert!(check().contains("accepts passwords or tokens in plaintext"));
     fs::write(
         &file,
         text(&file).replace("super.users=", "super.users=User:admin2;"),

@@ -313,7 +313,7 @@ fn a_node_refuses_a_security_key_that_it_does_not_read() {
         ("listener.name.controler.ssl.client.auth", "required"),
     ];
     let report = ca.check(&harmless, &[]).ok();
-    assert!(report.contains("there is no listener CONTROLER"), "{report}");
+    assert!(report.contains("listener CONTROLER does not exist"), "{report}");
 }
 
 #[test]

@@ -66,16 +66,16 @@ fn a_check_warns_of_what_is_not_read_as_it_was_meant() {
     for (line, words) in [
         (
             "log.dirs=data # fast disk",
-            "f:7: log.dirs: `#` starts no comment here",
+            "f:7: log.dirs: `#` does not start a comment here",
         ),
         ("log.dirs=data # fast disk", "log directories data # fast disk\n"),
         ("broker.rack=\"north\"", "the quotes are part of the value"),
         ("broker.rack=süd", "read as ISO 8859-1"),
         ("\u{a0}broker.rack=north", "no-break space"),
-        ("broker.rack=${env:RACK}", "taken literally"),
+        ("broker.rack=${env:RACK}", "the reference is not resolved"),
         (
             "controller.quorum.voters=\nzookeeper.connect=$3",
-            "groups wait until 3 brokers run",
+            "groups are unavailable until 3 brokers are running",
         ),
     ] {
         let report = with_file(&format!("{NODE}{line}"))
@@ -117,7 +117,7 @@ fn a_format_needs_no_credentials_but_a_start_does() {
     let container = with_file(&format!("{NODE}ssl.key.password=${{env:OF_THE_SERVICE}}"));
     container.run("storage format -t id -c f", &sasl).ok();
     container.run("storage info -c f", &sasl).ok();
-    container.assert_refused("server f", &sasl, "who may log in");
+    container.assert_refused("server f", &sasl, "must define the users");
     container.assert_refused("server f", &sasl, "cannot resolve ${env:OF_THE_SERVICE}");
 }
 
@@ -188,7 +188,7 @@ fn a_resolved_secret_is_in_no_error_and_no_answer() {
         ("set --broker 1 log.retention.ms=${env:SECRET}", "${env:SECRET}"),
         (
             "set --broker 1 listener.name.plaintext.ssl.key.password=${env:SECRET}",
-            "not applied to dynamic",
+            "do not apply to dynamic",
         ),
     ] {
         let answer = format!("{:?}", container.client(&format!("config {line}")));

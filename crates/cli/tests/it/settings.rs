@@ -17,10 +17,7 @@ fn a_setting_is_made_explained_and_taken_back() {
             "3",
         ])
         .ok();
-    assert_eq!(
-        altered,
-        "topic t: updated retention.ms; now has 3 partitions\n"
-    );
+    assert_eq!(altered, "topic t: updated retention.ms; now has 3 partitions\n");
     let of_topic = ["--topic", "t"];
     let set = [
         "config",
@@ -73,7 +70,7 @@ fn mistakes_are_told_at_once() {
     for (arguments, words) in [
         (
             &["config", "describe", "--broker", "7"][..],
-            "the cluster has no broker 7 at present; it has 1",
+            "broker 7 not found in the cluster (available ids: 1)",
         ),
         (
             &["config", "set", "--broker", "7", "log.retention.ms=1"],
@@ -88,7 +85,10 @@ fn mistakes_are_told_at_once() {
             "The topic 't' does not exist",
         ),
         (&["config", "set", "retention.ms=1"], "specify a resource"),
-        (&["config", "explain", "no.such"], "unknown configuration key no.such"),
+        (
+            &["config", "explain", "no.such"],
+            "unknown configuration key no.such",
+        ),
     ] {
         let done = dev.run(arguments);
         assert!(

@@ -46,7 +46,7 @@ fn a_share_group_is_made_moved_and_deleted_by_commands_and_by_scripts() {
     assert!(
         run("group delete-offsets g --topic t:0 --execute")
             .err
-            .contains("whole or not at all")
+            .contains("only be deleted for a whole topic")
     );
     run("group delete-offsets g --topic t --execute").ok();
     let again = script("kafka-share-groups --delete-offsets --group g --topic t");

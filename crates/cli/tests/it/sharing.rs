@@ -46,7 +46,7 @@ fn the_plan_of_a_reset_says_what_is_done_with_and_would_come_again() {
     .ok();
     assert_eq!(script("current"), "");
     dev.run(&words("consume jobs --share -g g -n 3")).ok();
-    let note = "done with 3 of the records from its start offset 0 on";
+    let note = "completed 3 of the records from start offset 0";
     let (by_script, by_command) = (
         script("current"),
         dev.run(&words("group reset-offsets g --to +0")),

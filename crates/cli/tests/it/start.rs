@@ -111,9 +111,9 @@ fn a_start_says_who_it_is_where_it_serves_and_what_it_found() {
         let log = server.log.join("\n");
         for words in [
             &format!("gracchus {}, node 1 of cluster ", env!("CARGO_PKG_VERSION")),
-            &format!(" serves {0}; clients are told {0}", server.server),
+            &format!(" is listening on {0}, advertised as {0}", server.server),
             &format!("{}: 3 partitions, {left}", data.display()),
-            "consumer groups wait until there are more",
+            "consumer groups are unavailable until more",
         ] {
             assert!(log.contains(words), "{words:?} is not in\n{log}");
         }
@@ -125,7 +125,7 @@ fn a_start_says_who_it_is_where_it_serves_and_what_it_found() {
     // Once the groups have their topic it does not matter how many copies a new one would have.
     fs::create_dir(data.join("__consumer_offsets-0")).unwrap();
     let served = Server::start(&folder, &[]).log.join("\n");
-    assert!(!served.contains("consumer groups wait"), "{served}");
+    assert!(!served.contains("consumer groups are unavailable"), "{served}");
 }
 
 #[test]

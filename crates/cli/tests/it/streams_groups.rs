@@ -146,10 +146,13 @@ fn a_streams_group_is_described_moved_and_deleted_by_its_topology() {
     );
 
     let named = app.run("group reset-offsets app -t in -t app-x-repartition --to latest --execute");
-    assert!(named.err.contains("itself fills app-x-repartition"), "{named:?}");
+    assert!(
+        named.err.contains("itself writes to app-x-repartition"),
+        "{named:?}"
+    );
     let plan = app.run("group reset-offsets app --to earliest");
     for note in [
-        "not moved: app-x-repartition",
+        "not reset: app-x-repartition",
         "keeps its state, in app-x-changelog",
     ] {
         assert!(plan.err.contains(note), "{plan:?}");
@@ -206,9 +209,7 @@ fn the_script_deletes_only_internal_topics_of_an_empty_group_and_only_when_told(
     assert_eq!(app.topics(), all[1..]);
     let deleted = app.script(delete);
     assert!(
-        deleted
-            .err
-            .contains("'other-changelog' is not named as an internal one"),
+        deleted.err.contains("'other-changelog' is not an internal topic"),
         "{deleted:?}"
     );
     deleted.ok();

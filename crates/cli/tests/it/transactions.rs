@@ -123,7 +123,11 @@ fn a_transaction_that_hangs_is_told_from_an_open_one_and_aborted() {
     assert_eq!(column("find-hanging --topic t", 1), ["Partition", "2"]);
     assert_eq!(script("abort --topic t --partition 2 --start-offset 5").code, 1);
     script("abort --topic t --partition 2 --start-offset 0").ok();
-    assert!(run("txn find-hanging").ok().starts_with("no hanging transactions"));
+    assert!(
+        run("txn find-hanging")
+            .ok()
+            .starts_with("no hanging transactions")
+    );
     script("forceTerminateTransaction --transactionalId orders").ok();
     assert_eq!(column("describe-producers --topic t --partition 0", 5)[1], "None");
 }

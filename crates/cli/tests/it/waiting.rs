@@ -79,11 +79,12 @@ fn a_member_for_whom_nothing_is_left_is_told_and_so_is_its_turn() {
         });
     }
     let (idle, line) = heard.recv().unwrap();
-    let words = "still waiting: partitions of group `g`: its other members have them all";
+    let words =
+        "still waiting: partition assignment in group `g`: all partitions are assigned to other members";
     assert!(line.contains(words), "{line}");
     terminate(&members[1 - idle]);
     let (next, line) = heard.recv().unwrap();
-    assert!(next == idle && line.contains("going on after"), "{next}: {line}");
+    assert!(next == idle && line.contains("recovered after"), "{next}: {line}");
     terminate(&members[idle]);
     for member in &mut members {
         assert!(member.wait().unwrap().success());
@@ -104,14 +105,13 @@ fn the_first_signal_ends_a_producer_whose_broker_does_not_answer() {
     let mut errors = BufReader::new(producer.stderr.take().unwrap());
     errors.read_line(&mut told).unwrap();
     assert!(
-        told.contains("still waiting: writing records: no answer yet"),
+        told.contains("still waiting: producing records: no response yet"),
         "{told}"
     );
     terminate(&producer);
     told.clear();
     errors.read_line(&mut told).unwrap();
-    let expected =
-        "wrote 1 record to t; 2 more unacknowledged, which may or may not have been written; resume with \
+    let expected = "wrote 1 record to t; 2 more unacknowledged, which may or may not have been written; resume with \
          --skip-lines 1\n";
     assert_eq!(told, expected);
     let done = Done::of(producer.wait_with_output().unwrap());
@@ -195,7 +195,10 @@ fn a_partition_that_is_offline_keeps_nobody_from_the_others() {
     let mut told = String::new();
     let mut errors = BufReader::new(producer.stderr.take().unwrap());
     errors.read_line(&mut told).unwrap();
-    let words = format!("still waiting: writing to a-{}: no broker leads it", gone[0]);
+    let words = format!(
+        "still waiting: producing to a-{}: the partition has no leader",
+        gone[0]
+    );
     assert!(told.contains(&words), "{told}");
     producer.kill().unwrap();
     producer.wait().unwrap();
@@ -220,7 +223,7 @@ fn a_move_that_crawls_names_its_throttle() {
         other.display()
     ))
     .ok();
-    let hint = format!("a throttle may slow the moves: {throttle} on broker 1;");
+    let hint = format!("a throttle may slow the reassignments: {throttle} on broker 1;");
     // A broker is waited for only some seconds.
     assert!((0..20).any(|_| on("partition moves").err.contains(&hint)));
 }

@@ -57,11 +57,7 @@ fn what_was_written_is_there_after_a_restart() {
 #[test]
 fn results_are_tables_for_people_and_json_for_programs() {
     let dev = Dev::start();
-    assert!(
-        dev.run(&["topic", "list"])
-            .ok()
-            .starts_with("no topics")
-    );
+    assert!(dev.run(&["topic", "list"]).ok().starts_with("no topics"));
     dev.run(&["topic", "create", "a", "-p", "3", "-c", "retention.ms=1000"])
         .ok();
     let listed = dev.run(&["topic", "list"]).ok();
@@ -103,7 +99,11 @@ fn what_cannot_be_done_is_one_line_a_hint_and_an_exit_code() {
         (&["group", "describe", "nope"], 1, "GROUP_ID_NOT_FOUND"),
         (&["group", "delete", "nope"], 1, "GROUP_ID_NOT_FOUND"),
         (&["consume", "a", "-p", "9"], 1, "partition a-9 does not exist"),
-        (&["produce", "a", "-p", "9", "-v", "v"], 1, "partition a-9 does not exist"),
+        (
+            &["produce", "a", "-p", "9", "-v", "v"],
+            1,
+            "partition a-9 does not exist",
+        ),
         (&["consume", "a", "--offset", "7"], 1, "offset 7 is out of range"),
         (&["consume", "a", "--offset", "soon"], 2, "expected earliest"),
         (
@@ -162,7 +162,7 @@ fn what_a_client_asks_for_in_vain_is_in_the_log() {
     let mut node = Server::start(&folder, &["metrics.num.samples=3"]);
     for words in [
         "no effect in this version: metrics.num.samples",
-        "offsets.topic.replication.factor is 3, and this is one node",
+        "offsets.topic.replication.factor is 3, but the cluster has only one node",
     ] {
         assert!(node.log.iter().any(|line| line.contains(words)), "{:?}", node.log);
     }

@@ -71,7 +71,10 @@ fn a_node_without_a_registry_checks_schemas_that_a_console_beside_it_has_taken()
     };
     let refused = dev.run_with(&["produce", "orders"], &records(1, 1));
     assert!(
-        refused.code != 0 && refused.err.contains("orders-value has no schema"),
+        refused.code != 0
+            && refused
+                .err
+                .contains("is not registered under subject orders-value"),
         "{refused:?}"
     );
 

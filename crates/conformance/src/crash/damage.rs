@@ -22,17 +22,17 @@ pub(crate) struct Damage {
 pub(crate) const DAMAGES: [Damage; 9] = [
     Damage {
         name: "the first page of the half in use is blank",
-        told: "is damaged at its start",
+        told: "has a corrupt header",
         happen: |data| write(&data.join(HALVES[0]), 0, &[0; PAGE as usize]),
     },
     Damage {
         name: "both halves are overwritten",
-        told: "is damaged at its start",
+        told: "has a corrupt header",
         happen: |data| HALVES.iter().try_for_each(|half| fill(&data.join(half), 0xa5)),
     },
     Damage {
         name: "both halves are blank",
-        told: "is damaged at its start",
+        told: "has a corrupt header",
         happen: |data| HALVES.iter().try_for_each(|half| fill(&data.join(half), 0)),
     },
     Damage {
@@ -51,7 +51,7 @@ pub(crate) const DAMAGES: [Damage; 9] = [
     },
     Damage {
         name: "a half is cut in the middle of what it holds",
-        told: "not the",
+        told: " bytes, expected ",
         happen: |data| {
             let half = data.join(HALVES[0]);
             let length = written(&half)? / 2 / PAGE * PAGE;
@@ -116,7 +116,7 @@ impl Damage {
         }
         let is_loss_told = partitions
             .iter()
-            .all(|partition| log.contains(&format!("{partition} ends at ")));
+            .all(|partition| log.contains(&format!("{partition}: log end offset is ")));
         let is_honest = |anomaly: &String| {
             let is_loss = ["lost write", "committed offset"]
                 .iter()
@@ -159,12 +159,13 @@ mod tests {
         let partitions = ["t-0".to_owned(), "t-1".to_owned()];
         let judge =
             |log: &str, lost: &str| both.judge(log, folder.path(), vec![lost.to_owned()], &partitions);
-        let told = "gracchus-journal-a is damaged at its start\nt-0 ends at 4: \nt-1 ends at 0: ";
+        let told =
+            "gracchus-journal-a has a corrupt header\nt-0: log end offset is 4; \nt-1: log end offset is 0; ";
         assert_eq!(judge(told, "lost write: x"), [""; 0]);
         assert_eq!(judge(told, "duplicate: x"), ["duplicate: x"]);
         assert_eq!(
             judge(
-                "gracchus-journal-a is damaged at its start\nt-0 ends at 4",
+                "gracchus-journal-a has a corrupt header\nt-0: log end offset is 4",
                 "lost write: x"
             )
             .len(),

@@ -19,7 +19,7 @@ use crate::three::Three;
 
 const CLIENT: &str = "librdkafka";
 /// What a version says of a level that it does not know.
-const TOO_OLD: &str = "start a newer version";
+const TOO_OLD: &str = " a newer version";
 
 /// Which version came before.
 #[derive(Args)]

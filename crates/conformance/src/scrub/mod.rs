@@ -44,8 +44,8 @@ const RECORDS: usize = 700;
 /// The longest that a node may take to say something.
 const PATIENCE: Duration = Duration::from_secs(60);
 /// What a log says behind the name of a file.
-const DAMAGED: &str = "is damaged at byte";
-const WRONG_INDEX: &str = "does not fit its segment";
+const DAMAGED: &str = "is corrupt at byte";
+const WRONG_INDEX: &str = "does not match its segment";
 
 /// Nodes that run, and what was done to them.
 struct Stage<'a> {
@@ -133,7 +133,7 @@ impl Stage<'_> {
         self.produce()?;
         wait_for(&home, &file, if file == segment { DAMAGED } else { WRONG_INDEX })?;
         if file == segment && self.homes.len() == 1 {
-            wait_for(&home, &file, "is not repaired: no other broker has the partition")?;
+            wait_for(&home, &file, "is not repaired: no other broker has a replica")?;
             ensure!(fs::read(&file).ok() == damaged, "the node has changed the file");
             // As from a backup, so that all can be read in the end.
             return Ok(fs::write(&file, sound)?);

@@ -96,9 +96,8 @@ impl Client {
                     .inspect_err(|_| granting.doubt())
             }
             Source::Cache(path, owner) => {
-                let advice = |problem| {
-                    LoginError::Refused(format!("{problem}; run kinit, or set keyTab in {JAAS}"))
-                };
+                let advice =
+                    |problem| LoginError::Refused(format!("{problem}; run kinit, or set keyTab in {JAAS}"));
                 let mut tickets = files::cache(path).map_err(advice)?;
                 tickets.retain(|it| {
                     it.ends_ms > now_ms() && owner.as_ref().is_none_or(|owner| it.client.matches(owner))
@@ -112,10 +111,7 @@ impl Client {
                         .into_iter()
                         .rfind(|it| servers(&it.client).iter().any(|server| it.server.matches(server)))
                         .ok_or_else(|| {
-                            advice(format!(
-                                "{} has no valid ticket for this client",
-                                path.display()
-                            ))
+                            advice(format!("{} has no valid ticket for this client", path.display()))
                         }),
                 }
             }

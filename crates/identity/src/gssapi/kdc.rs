@@ -138,7 +138,8 @@ impl Request<'_> {
             match call(&kdc, &message) {
                 Ok(answer) => return Ok(answer),
                 Err(why) => {
-                    error = LoginError::Unreachable(format!("no response from KDC {kdc} of realm {realm}: {why}"))
+                    error =
+                        LoginError::Unreachable(format!("no response from KDC {kdc} of realm {realm}: {why}"))
                 }
             }
         }
@@ -147,7 +148,8 @@ impl Request<'_> {
 
     fn ticket_in(&self, answer: &[u8], keys: &[Key], usage: u32) -> Result<Ticket, LoginError> {
         let Request { client, server, .. } = self;
-        let refused = |why: &str| LoginError::Refused(format!("{client} cannot obtain a ticket for {server}: {why}"));
+        let refused =
+            |why: &str| LoginError::Refused(format!("{client} cannot obtain a ticket for {server}: {why}"));
         if let Some(code) = error_code(answer) {
             return Err(refused(&format!("{} (Kerberos error {code})", meaning(code))));
         }
@@ -155,8 +157,9 @@ impl Request<'_> {
         let plain = reply
             .fields(6)
             .and_then(|sealed| keys.iter().find_map(|key| unseal(key, usage, &sealed)));
-        let plain =
-            plain.ok_or_else(|| refused("the client's key does not match the KDC's; the keytab may be out of date"))?;
+        let plain = plain.ok_or_else(|| {
+            refused("the client's key does not match the KDC's; the keytab may be out of date")
+        })?;
         self.granted(&reply, &plain).ok_or_else(|| {
             refused(
                 "the KDC response is a referral or does not match the request; check [domain_realm] in \
@@ -189,16 +192,20 @@ fn error_code(answer: &[u8]) -> Option<i64> {
 fn meaning(code: i64) -> &'static str {
     match code {
         6 => "client not found in the Kerberos database",
-        7 => "server not found in the Kerberos database; connect with the broker's canonical host name, \
-             not an alias",
+        7 => {
+            "server not found in the Kerberos database; connect with the broker's canonical host name, \
+             not an alias"
+        }
         14 => "the KDC has no AES key for the client or the service",
         18 => "the client is locked out",
         23 => "the client's key has expired",
         24 | 31 => "the client's key does not match the KDC's; the keytab may be out of date",
         32 => "the ticket has expired",
         37 => "clock skew between this host and the KDC is too great",
-        68 => "the principal is in another realm, and referrals are not supported; check [domain_realm] \
-             in krb5.conf",
+        68 => {
+            "the principal is in another realm, and referrals are not supported; check [domain_realm] \
+             in krb5.conf"
+        }
         _ => "the KDC rejected the request",
     }
 }
@@ -216,12 +223,12 @@ fn call(kdc: &str, message: &[u8]) -> io::Result<Vec<u8>> {
     let (length, mut answer) = (u32::from_be_bytes(length) as usize, Vec::new());
     call.take(length.min(BYTES_MAX) as u64).read_to_end(&mut answer)?;
     if answer.len() != length {
-        return Err(io::Error::other(
-            "the response is truncated or larger than 1 MiB",
-        ));
+        return Err(io::Error::other("the response is truncated or larger than 1 MiB"));
     }
     if error_code(&answer) == Some(UNAVAILABLE) {
-        return Err(io::Error::other("the KDC reports that the service is unavailable"));
+        return Err(io::Error::other(
+            "the KDC reports that the service is unavailable",
+        ));
     }
     Ok(answer)
 }

@@ -59,7 +59,10 @@ impl Realms {
 
     fn add_file(&mut self, path: &Path, depth: usize) -> Result<(), String> {
         if depth > INCLUDES_DEEP_MAX {
-            return Err(format!("circular or too deeply nested includes at {}", path.display()));
+            return Err(format!(
+                "circular or too deeply nested includes at {}",
+                path.display()
+            ));
         }
         let (bytes, mut decoded) = (read_file(path)?, Vec::new());
         let read = text::Decoder::of_text(&bytes[..]).read_to_end(&mut decoded);

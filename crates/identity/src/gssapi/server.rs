@@ -57,7 +57,8 @@ impl Server {
     pub fn read(settings: Settings<'_>, jaas_option: Settings<'_>) -> Result<Server, SettingError> {
         let in_jaas = |problem: String| wrong(JAAS, problem);
         let keytab = text(jaas_option, "keyTab").or_else(|| std::env::var("KRB5_KTNAME").ok());
-        let advice = "GSSAPI requires keyTab=\"..\" and principal=\"..\"; or remove it from sasl.enabled.mechanisms";
+        let advice =
+            "GSSAPI requires keyTab=\"..\" and principal=\"..\"; or remove it from sasl.enabled.mechanisms";
         let path = files::path_of(&keytab.ok_or_else(|| wrong(JAAS, advice))?).map_err(in_jaas)?;
         let (realms, service) = (Realms::read(settings)?, service_name(settings, jaas_option)?);
         let default_realm = realms.default_of("default_realm");
@@ -189,7 +190,9 @@ impl Accepted {
         let unwrapped = unwrapped.filter(|(sequence, _)| self.theirs.is_none_or(|it| it == *sequence));
         let (_, choice) = unwrapped.ok_or("the client's final message does not belong to this exchange")?;
         if choice.len() < NO_LAYER.len() || choice[0] != NO_LAYER[0] {
-            return Err("the client requires a SASL security layer, which is not supported; use SASL_SSL".to_owned());
+            return Err(
+                "the client requires a SASL security layer, which is not supported; use SASL_SSL".to_owned(),
+            );
         }
         let who = Authenticated {
             name: self.name,
@@ -249,14 +252,16 @@ impl Exchange {
         let (client, skew) = (&ticket.client, self.policy.skew_seconds);
         let of_client = |flaw: &str| format!("{client}: {flaw}");
         let plain = unseal(&ticket.key, usage::AUTHENTICATOR, &sealed);
-        let plain = plain.ok_or_else(|| of_client("cannot decrypt the authenticator with the ticket's session key"))?;
+        let plain = plain
+            .ok_or_else(|| of_client("cannot decrypt the authenticator with the ticket's session key"))?;
         let authenticator = Authenticator::read(&plain).ok_or(MALFORMED)?;
         let wishes = token::read_wishes(&authenticator.checksum).ok_or(MALFORMED)?;
         if let Some(flaw) = ticket.flaw(&authenticator, now, skew) {
             return Err(of_client(flaw));
         }
         let name = self.policy.rules.name_of(client);
-        let name = name.ok_or_else(|| of_client(&format!("no rule in {RULES} maps the principal to a short name")))?;
+        let name =
+            name.ok_or_else(|| of_client(&format!("no rule in {RULES} maps the principal to a short name")))?;
         let micros = authenticator.seconds * 1_000_000 + authenticator.micros;
         let encrypted = sealed.octets(2).ok_or(MALFORMED)?;
         if !SEEN

@@ -100,9 +100,7 @@ impl Client {
             let invalid = |problem: &str| Err(wrong(JAAS, format!("option {option} {problem}")));
             let extension = format!("{name}={value}");
             if name == "auth" || value.is_empty() || pair(&extension) != Some((name, value)) {
-                return invalid(
-                    "must have an alphabetic name other than `auth` and a printable ASCII value",
-                );
+                return invalid("must have an alphabetic name other than `auth` and a printable ASCII value");
             }
             match self
                 .extensions
@@ -175,7 +173,12 @@ fn authorization(settings: Settings<'_>, jaas_option: Settings<'_>) -> Result<He
         let value = text(settings, &key)
             .or_else(|| text(settings, &format!("sasl.oauthbearer.client.{part}")))
             .or_else(|| text(jaas_option, option))
-            .ok_or_else(|| wrong(&key, "required by the token endpoint; client assertions are not supported"))?;
+            .ok_or_else(|| {
+                wrong(
+                    &key,
+                    "required by the token endpoint; client assertions are not supported",
+                )
+            })?;
         let is_encoded = is_true(settings, "sasl.oauthbearer.header.urlencode");
         Ok(if is_encoded { form_encoded(&value) } else { value })
     };
@@ -206,7 +209,10 @@ impl Grant {
         let json: Value = serde_json::from_slice(&answer.body).unwrap_or_default();
         let (address, status) = (self.web.address(), answer.status);
         if !matches!(status, 200 | 201) {
-            let problem = format!("token request to {address} failed: status {status}, {}", error_word(&json));
+            let problem = format!(
+                "token request to {address} failed: status {status}, {}",
+                error_word(&json)
+            );
             return Err(match status {
                 408 | 429 | 500.. => LoginError::Unreachable(problem),
                 _ => LoginError::Refused(problem),

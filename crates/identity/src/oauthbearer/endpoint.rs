@@ -37,10 +37,7 @@ impl Endpoint {
         let allowed = property(settings, ALLOWED_URLS);
         let is_listed = allowed.map(|all| all.split(',').any(|it| it.trim() == url));
         if is_listed == Some(false) {
-            return Err(wrong(
-                key,
-                format!("the URL is not listed in {ALLOWED_URLS}"),
-            ));
+            return Err(wrong(key, format!("the URL is not listed in {ALLOWED_URLS}")));
         }
         let malformed = || {
             wrong(

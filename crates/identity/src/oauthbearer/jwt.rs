@@ -41,10 +41,10 @@ pub(super) fn verified_claims(token: &str, keys: &Fresh<KeySet>) -> Result<Value
     let signature = URL_SAFE_NO_PAD.decode(signature).map_err(|_| MALFORMED)?;
     match keys.get().verify(&header, signed.as_bytes(), &signature) {
         Ok(()) => object(claims).ok_or(MALFORMED),
-        Err(Unsigned::Algorithm) => {
-            Err("unsupported token algorithm; expected RS256, RS384, RS512, PS256, PS384, PS512, ES256 \
-                 or ES384")
-        }
+        Err(Unsigned::Algorithm) => Err(
+            "unsupported token algorithm; expected RS256, RS384, RS512, PS256, PS384, PS512, ES256 \
+                 or ES384",
+        ),
         Err(Unsigned::UnknownKey) => {
             keys.hurry();
             Err("the token's signing key is not in the JWKS; a refresh is scheduled")

@@ -156,9 +156,7 @@ fn text<'a>(object: &'a Value, member: &str) -> Parsed<&'a str> {
 }
 
 fn list<'a>(value: &'a Value, what: &str) -> Parsed<&'a Vec<Value>> {
-    value
-        .as_array()
-        .ok_or_else(|| format!("missing list of {what}"))
+    value.as_array().ok_or_else(|| format!("missing list of {what}"))
 }
 
 fn id(value: &Value) -> Parsed<i32> {

@@ -130,9 +130,7 @@ impl Call<'_> {
             let shown = shown::version(entry);
             bytes += shown.to_string().len();
             if bytes > PAGE_BYTES_MAX {
-                return Err(Fault::not_permitted(
-                    "the response is too large; lower `limit`",
-                ));
+                return Err(Fault::not_permitted("the response is too large; lower `limit`"));
             }
             all.push(shown);
         }

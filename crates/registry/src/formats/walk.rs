@@ -150,8 +150,7 @@ impl<'a> Walk<'a> {
     /// The first faults; none if the schemas fit.
     pub(super) fn finish(self) -> Vec<String> {
         if self.work > MAX_WORK {
-            let why =
-                "the schemas are too deep or too complex to compare: simplify them, or set the subject's \
+            let why = "the schemas are too deep or too complex to compare: simplify them, or set the subject's \
                  compatibility to NONE";
             return vec![format!("{{errorType:'TOO_COMPLEX', description:'{why}'}}")];
         }

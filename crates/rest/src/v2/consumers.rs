@@ -133,10 +133,7 @@ fn one_way_only() -> Failure {
 fn check_topic(topic: &str) -> Result<(), Failure> {
     match topic.len() {
         1..=249 => Ok(()),
-        _ => Err(Failure::new(
-            UNPROCESSABLE,
-            "a topic name must be 1 to 249 bytes",
-        )),
+        _ => Err(Failure::new(UNPROCESSABLE, "a topic name must be 1 to 249 bytes")),
     }
 }
 
@@ -152,7 +149,10 @@ pub(super) async fn subscribe(call: &Call) -> Answer {
     instance.interest = match (request.topics, request.topic_pattern, instance.interest.clone()) {
         (None, Some(pattern), Interest::Nothing | Interest::Pattern) => {
             if pattern.len() > NAME_BYTES_MAX {
-                return Err(Failure::new(UNPROCESSABLE, "the pattern exceeds the limit of 512 bytes"));
+                return Err(Failure::new(
+                    UNPROCESSABLE,
+                    "the pattern exceeds the limit of 512 bytes",
+                ));
             }
             instance.consumer().subscribe_pattern(&translated(&pattern)?)?;
             Interest::Pattern

@@ -137,7 +137,10 @@ pub(super) async fn stream(call: &Call) -> Answer {
                 let taken = async { writer.take(Record::parse(&object)?).await }.await;
                 return Some((taken, Some((writer, objects, None))));
             }
-            Ok(_) => Failure::new(NOT_AUTHENTICATED, "credentials expired or revoked; authenticate again"),
+            Ok(_) => Failure::new(
+                NOT_AUTHENTICATED,
+                "credentials expired or revoked; authenticate again",
+            ),
             Err(failure) => failure,
         };
         Some((Err(last), None))

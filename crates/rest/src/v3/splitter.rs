@@ -32,7 +32,10 @@ impl Splitter {
                     ));
                 }
                 _ if self.begun.len() >= JSON_BYTES_MAX => {
-                    return Err(Failure::new(TOO_LARGE, "a record exceeds the limit of 8 MiB of JSON"));
+                    return Err(Failure::new(
+                        TOO_LARGE,
+                        "a record exceeds the limit of 8 MiB of JSON",
+                    ));
                 }
                 _ if self.quoting.is_inside(byte) => {}
                 b'{' => self.depth += 1,

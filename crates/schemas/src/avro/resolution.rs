@@ -94,9 +94,12 @@ fn write_sized(bytes: &[u8], out: &mut Vec<u8>) {
 fn choose<'a, T>(input: &mut &[u8], among: &'a [T]) -> Outcome<&'a T> {
     let index = read_long(input)?;
     let chosen = usize::try_from(index).ok().and_then(|index| among.get(index));
-    chosen.ok_or_else(|| SerdeError::Invalid(format!(
-        "union or enum index {index} is out of range for {} entries", among.len()
-    )))
+    chosen.ok_or_else(|| {
+        SerdeError::Invalid(format!(
+            "union or enum index {index} is out of range for {} entries",
+            among.len()
+        ))
+    })
 }
 
 /// The number of items in the next block of an array or a map; none at the end.
@@ -245,10 +248,12 @@ impl Resolution<'_> {
             (Shape::Enum(from), Shape::Enum(to)) => {
                 let symbol = choose(input, &from.symbols)?;
                 let place = |symbol: &String| to.symbols.iter().position(|known| known == symbol);
-                let unknown =
-                    || SerdeError::Invalid(format!(
-                        "enum `{}` has no symbol `{symbol}` and no default", to.name
-                    ));
+                let unknown = || {
+                    SerdeError::Invalid(format!(
+                        "enum `{}` has no symbol `{symbol}` and no default",
+                        to.name
+                    ))
+                };
                 let index = place(symbol)
                     .or_else(|| place(to.default.as_ref()?))
                     .ok_or_else(unknown)?;
@@ -326,10 +331,7 @@ impl Resolution<'_> {
             .as_ref()
             .and_then(|json| self.json(&field.schema, json, depth));
         written.ok_or_else(|| {
-            SerdeError::Invalid(format!(
-                "missing field `{}` has no valid default",
-                field.name
-            ))
+            SerdeError::Invalid(format!("missing field `{}` has no valid default", field.name))
         })
     }
 

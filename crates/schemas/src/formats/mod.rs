@@ -124,8 +124,7 @@ pub(crate) fn write_header<P: Parsed>(
         Part::Key => (config.key_subject_name_strategy, "key"),
         Part::Value => (config.value_subject_name_strategy, "value"),
     };
-    let nameless =
-        || SerdeError::invalid("the subject name strategy requires a schema with a name or title");
+    let nameless = || SerdeError::invalid("the subject name strategy requires a schema with a name or title");
     let subject = match strategy {
         SubjectNameStrategy::Topic => [context.topic, "-", suffix],
         SubjectNameStrategy::Record => [name.ok_or_else(nameless)?, "", ""],

@@ -201,7 +201,11 @@ fn no_avro_record_or_schema_unfolds_without_bound() {
         )
     });
     let cases: [(Value, &[u8], &str); 8] = [
-        (json!({"type": "array", "items": "null"}), many, "limit for its input size"),
+        (
+            json!({"type": "array", "items": "null"}),
+            many,
+            "limit for its input size",
+        ),
         (
             json!({"type": "array", "items": record("E", &[])}),
             many,
@@ -276,7 +280,10 @@ fn protobuf_text_has_its_known_types_and_counts_messages_as_java_does() {
         "p.A.B",
         "as Python counts"
     );
-    refused(codec.decode(&[2, 2], Style::Plain), "message index does not exist");
+    refused(
+        codec.decode(&[2, 2], Style::Plain),
+        "message index does not exist",
+    );
     refused(
         codec.encode(1, &json!({}), Style::Plain, Some("google.type.Date")),
         "no message",

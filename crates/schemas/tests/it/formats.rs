@@ -280,7 +280,10 @@ async fn a_record_goes_through_a_broker() {
         (Avro("ada".to_owned()), Protobuf(bill()))
     );
     let error = records[0].key_as::<Avro<String>>().unwrap_err();
-    assert!(error.to_string().contains("requires a schema registry"), "{error}");
+    assert!(
+        error.to_string().contains("requires a schema registry"),
+        "{error}"
+    );
 }
 
 #[test]

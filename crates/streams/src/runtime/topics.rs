@@ -110,8 +110,7 @@ pub(super) async fn require_written(client: &Client, config: &StreamsConfig, nam
         let _ = timeout(MAKING.min(config.producer.max_block), made).await;
         match require(client, std::slice::from_ref(name)).await {
             Err(StreamsError::Invalid(_)) => {
-                let words =
-                    format!("sink topic `{name}` does not exist; create it first");
+                let words = format!("sink topic `{name}` does not exist; create it first");
                 return Err(StreamsError::Invalid(words));
             }
             outcome => drop(outcome?),

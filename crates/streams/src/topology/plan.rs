@@ -105,7 +105,10 @@ impl Plan {
             let names: Vec<&str> = self.stores.iter().map(|spec| &*spec.name).collect();
             StreamsError::invalid(match names.contains(&name) {
                 true => format!("store `{name}` is not a `{}`", std::any::type_name::<S>()),
-                false => format!("store `{name}` does not exist; known stores: {}", names.join(", ")),
+                false => format!(
+                    "store `{name}` does not exist; known stores: {}",
+                    names.join(", ")
+                ),
             })
         })
     }
@@ -137,9 +140,11 @@ impl Plan {
             above.extend(node.parents.iter().filter(|parent| seen.insert(**parent)));
         }
         let holds_all = |part: &&mut Subtopology| nodes.iter().all(|node| part.nodes.contains(node));
-        let part = self.subtopologies.iter_mut().find(holds_all).ok_or_else(|| {
-            StreamsError::invalid("co-partitioned nodes must share a child or a store")
-        })?;
+        let part = self
+            .subtopologies
+            .iter_mut()
+            .find(holds_all)
+            .ok_or_else(|| StreamsError::invalid("co-partitioned nodes must share a child or a store"))?;
         let overlapping = part
             .copartitions
             .extract_if(.., |other| !other.is_disjoint(&topics));
@@ -157,9 +162,10 @@ impl Plan {
         let global = self.stores.iter().filter_map(|spec| spec.global.clone());
         let read: Vec<Arc<str>> = read.map(|topic| self.name_of(topic)).chain(global).collect();
         if let Some(name) = repeated(read.iter().map(|name| &**name)) {
-            let words =
-                format!("topic `{name}` is registered by more than one source; use one source with several \
-                     children");
+            let words = format!(
+                "topic `{name}` is registered by more than one source; use one source with several \
+                     children"
+            );
             return Err(StreamsError::invalid(words));
         }
         let written = self
@@ -205,9 +211,7 @@ fn check(topology: &Topology) -> Result {
         ),
     ];
     if let Some((kind, name)) = twice.into_iter().find_map(|(kind, name)| Some((kind, name?))) {
-        return refuse(format!(
-            "two {kind} are named `{name}`; names must be unique"
-        ));
+        return refuse(format!("two {kind} are named `{name}`; names must be unique"));
     }
     if let Some((name, _)) = topology
         .repartitions
@@ -232,9 +236,7 @@ fn check(topology: &Topology) -> Result {
         let store = |id: &StoreId| stores.get(id.0);
         let name = &node.name;
         if !is_fed {
-            return refuse(format!(
-                "node `{name}` has no input; give it a topic or a parent"
-            ));
+            return refuse(format!("node `{name}` has no input; give it a topic or a parent"));
         } else if node.parents.iter().any(|parent| *parent >= index)
             || node.stores.iter().any(|id| store(id).is_none())
         {

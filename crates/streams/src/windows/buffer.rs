@@ -29,8 +29,7 @@ pub(super) struct Waiting<'a> {
 }
 
 fn foreign() -> StreamsError {
-    let words =
-        "the suppression changelog has an unknown format, possibly from Kafka Streams for Java; use another \
+    let words = "the suppression changelog has an unknown format, possibly from Kafka Streams for Java; use another \
          store name";
     StreamsError::State(words.to_owned())
 }

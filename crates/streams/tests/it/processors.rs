@@ -149,7 +149,10 @@ fn mistakes_are_told_before_anything_runs() {
         TestDriver::new(&topology).err().unwrap().to_string()
     };
     let twice = refusal(|it| _ = it.add_source::<(), ()>("again", Source::topic("in")));
-    assert!(twice.starts_with("topic `in` is registered by more than one source"), "{twice}");
+    assert!(
+        twice.starts_with("topic `in` is registered by more than one source"),
+        "{twice}"
+    );
     let named = refusal(|it| _ = it.add_store("sums", KeyValue::<i64, i64>::new()));
     assert!(named.starts_with("two stores are named `sums`"), "{named}");
     let illegal = refusal(|it| _ = it.add_store("a b", KeyValue::<i64, i64>::new()));

@@ -91,5 +91,8 @@ fn only_a_windowed_aggregation_can_be_waited_for() {
         .table::<Windowed<String>, String>("in", "table")
         .suppress("final", Suppressed::until_window_closes());
     let error = TestDriver::new(&builder.build()).err().unwrap().to_string();
-    assert!(error.contains("does not follow a windowed aggregation"), "{error}");
+    assert!(
+        error.contains("does not follow a windowed aggregation"),
+        "{error}"
+    );
 }

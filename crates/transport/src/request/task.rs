@@ -194,7 +194,9 @@ impl Task {
         }
         let answered = frame.first_chunk().map(|id| i32::from_be_bytes(*id));
         if answered != Some(expected) {
-            return Err(format!("correlation id mismatch: expected {expected}, got {answered:?}"));
+            return Err(format!(
+                "correlation id mismatch: expected {expected}, got {answered:?}"
+            ));
         }
         // A caller that gave up does not mind.
         let _ = reply.send(Ok(frame));

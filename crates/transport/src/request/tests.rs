@@ -88,9 +88,7 @@ async fn an_overdue_answer_ends_the_connection_for_all_who_wait_behind_it() {
     assert!(!connection.is_open(), "at once, not once its task has noticed");
     let error = behind.await.unwrap_err();
     assert!(
-        error
-            .to_string()
-            .ends_with("failed: a request timed out"),
+        error.to_string().ends_with("failed: a request timed out"),
         "{error}"
     );
 }

@@ -109,7 +109,9 @@ impl Login {
             Mechanism::Scram(login) => {
                 let mut random = [0; 24];
                 getrandom::fill(&mut random).map_err(|error| {
-                    LoginError::Unreachable(format!("cannot get random bytes from the operating system: {error}"))
+                    LoginError::Unreachable(format!(
+                        "cannot get random bytes from the operating system: {error}"
+                    ))
                 })?;
                 Box::new(ScramClient::new(login.clone(), Nonce::new(random)))
             }
@@ -134,9 +136,10 @@ fn provider_ca(settings: Settings<'_>, key: &str) -> Option<String> {
 }
 
 fn unknown_mechanism(name: &str) -> SettingError {
-    let problem =
-        format!("unsupported mechanism {name}; expected PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER \
-             or GSSAPI");
+    let problem = format!(
+        "unsupported mechanism {name}; expected PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER \
+             or GSSAPI"
+    );
     wrong(MECHANISM, problem)
 }
 

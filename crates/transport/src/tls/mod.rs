@@ -1,4 +1,5 @@
-//! TLS for both sides: stores of keys and certificates, who is trusted, the handshake, and the records after it (ADR 0049).
+//! TLS for both sides: stores of keys and certificates, who is trusted, the handshake, and the records after it
+//! (`docs/design/security.md`).
 //!
 //! Nothing below TLS 1.2 and no suite without authenticated encryption and forward secrecy can be had, whatever is set.
 

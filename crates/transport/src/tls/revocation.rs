@@ -75,8 +75,7 @@ impl Crls {
         let Some(path) = text(settings, KEY) else {
             return Ok(Crls::default());
         };
-        let bytes =
-            read_file(&path).map_err(|error| wrong(KEY, format!("cannot read the file: {error}")))?;
+        let bytes = read_file(&path).map_err(|error| wrong(KEY, format!("cannot read the file: {error}")))?;
         Crls::parse(bytes).map_err(|problem| wrong(KEY, problem))
     }
 

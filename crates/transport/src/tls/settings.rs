@@ -223,8 +223,10 @@ fn assemble(store: &Store) -> Result<Identity, &'static str> {
     });
     let (signer, der, certificate) = own.ok_or(match loaded {
         Some(_) => "no certificate matches the private key",
-        None => "the private key must be RSA (2048 to 4096 bits), EC (P-256 or P-384) or Ed25519, and \
-             have a matching certificate",
+        None => {
+            "the private key must be RSA (2048 to 4096 bits), EC (P-256 or P-384) or Ed25519, and \
+             have a matching certificate"
+        }
     })?;
     Ok(Identity {
         key: Arc::new(CertifiedKey::new(chain((der, &certificate), &rest), signer)),

@@ -150,7 +150,10 @@ fn every_mistake_is_told_under_its_key_and_without_a_secret() {
             &[NODE[0], (NODE[1].0, "alice.pem")],
             "no certificate matches the private key",
         ),
-        (&[("ssl.enabled.protocols", "TLSv1,TLSv1.1")], "older versions are not supported"),
+        (
+            &[("ssl.enabled.protocols", "TLSv1,TLSv1.1")],
+            "older versions are not supported",
+        ),
         (
             &[("ssl.cipher.suites", "TLS_RSA_WITH_AES_128_CBC_SHA")],
             "TLS_AES_128_GCM_SHA256",

@@ -12,12 +12,7 @@ use page::{Page, Step, paths, root};
 use terminal::Terminal;
 
 /// Pages that a program writes, and those that record the past.
-const NOT_INSTRUCTIONS: [&str; 4] = [
-    "docs/reference/",
-    "docs/performance",
-    "docs/adr/0",
-    "CHANGELOG.md",
-];
+const NOT_INSTRUCTIONS: [&str; 3] = ["docs/reference/", "docs/performance", "CHANGELOG.md"];
 
 /// A test for each page, so that they run side by side and fail by name.
 macro_rules! followed {

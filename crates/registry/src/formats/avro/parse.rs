@@ -166,7 +166,10 @@ impl<'a> Parser<'a> {
         let (mut branches, mut seen) = (Vec::new(), HashSet::new());
         for json in list {
             if json.list().is_some() {
-                return Err(format!("a union cannot contain the nested union {}", json.glimpse()));
+                return Err(format!(
+                    "a union cannot contain the nested union {}",
+                    json.glimpse()
+                ));
             }
             let branch = self.any(json, space)?;
             let Type { shape, naming, .. } = &self.schema.types[branch];
@@ -248,7 +251,9 @@ impl<'a> Parser<'a> {
         }
         let default = json.get("default").and_then(Json::text);
         if self.scrutiny == Scrutiny::New && default.is_some_and(|default| !seen.contains(default)) {
-            return Err(format!("the default of the enum {name} is not one of its symbols"));
+            return Err(format!(
+                "the default of the enum {name} is not one of its symbols"
+            ));
         }
         let symbols = symbols.into_iter().map(str::to_owned).collect();
         Ok(Shape::Enum {
@@ -352,7 +357,9 @@ fn check_defaults(schema: &Schema) -> Result<(), String> {
                 continue;
             };
             if defaults.steps > MAX_STEPS_OF_DEFAULTS {
-                return Err(format!("the default of the field {name} is recursive or too large"));
+                return Err(format!(
+                    "the default of the field {name} is recursive or too large"
+                ));
             }
             let word = schema.types[*of].shape.word();
             return Err(format!(

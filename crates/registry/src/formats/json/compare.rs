@@ -195,7 +195,11 @@ impl<'a> Comparison<'a> {
             } else {
                 "ENUM_ARRAY_CHANGED"
             };
-            self.fault(kind, &[Name(keyword)], "the reader is missing values that the writer allows");
+            self.fault(
+                kind,
+                &[Name(keyword)],
+                "the reader is missing values that the writer allows",
+            );
         }
     }
 

@@ -127,9 +127,7 @@ impl Reader<'_> {
             Shape::Bytes => self.count().and_then(|length| self.binary(of, length))?,
             Shape::Fixed(size) => self.binary(of, *size)?,
             Shape::Enum(symbols) => {
-                let symbol = symbols
-                    .get(self.count()?)
-                    .ok_or("enum index out of range")?;
+                let symbol = symbols.get(self.count()?).ok_or("enum index out of range")?;
                 self.budget.spend(symbol.len())?;
                 symbol.as_str().into()
             }
@@ -141,9 +139,7 @@ impl Reader<'_> {
                 Value::Array(items)
             }
             Shape::Union(branches) => {
-                let branch = *branches
-                    .get(self.count()?)
-                    .ok_or("union index out of range")?;
+                let branch = *branches.get(self.count()?).ok_or("union index out of range")?;
                 let (value, name) = (self.value(branch, depth + 1)?, &self.types.all[branch].name);
                 if self.style != Style::AvroJson || value.is_null() {
                     return Ok(value);

@@ -146,10 +146,7 @@ pub(super) fn encode(
             .fields()
             .find(|field| field.cardinality() == Cardinality::Required && !part.has_field(field));
         lacking.map_or(Ok(()), |field| {
-            Err(format!(
-                "schema violation: `{}` is required",
-                field.full_name()
-            ))
+            Err(format!("schema violation: `{}` is required", field.full_name()))
         })
     })?;
     message.encode(out).map_err(|error| error.to_string())

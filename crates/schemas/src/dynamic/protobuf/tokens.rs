@@ -21,10 +21,7 @@ pub fn proto_tokens(text: &str) -> Result<Vec<&str>, String> {
         let (length, is_token) = match first {
             _ if first == '#' || rest.starts_with("//") => (rest.find(line_end).unwrap_or(rest.len()), false),
             _ if rest.starts_with("/*") => (rest[2..].find("*/").ok_or("unterminated comment")? + 4, false),
-            '"' | '\'' => (
-                quoted(rest.as_bytes()).ok_or("unterminated string")?,
-                true,
-            ),
+            '"' | '\'' => (quoted(rest.as_bytes()).ok_or("unterminated string")?, true),
             _ if is_word(first) => (rest.find(|letter| !is_word(letter)).unwrap_or(rest.len()), true),
             _ => (first.len_utf8(), true),
         };

@@ -76,7 +76,12 @@ fn an_instance_without_brokers_has_its_folder_alone_and_can_be_closed() {
     let runtime = Builder::new_current_thread().build().unwrap();
     runtime.block_on(async {
         let streams = start().unwrap();
-        assert!(start().unwrap_err().to_string().contains("locked by another instance"));
+        assert!(
+            start()
+                .unwrap_err()
+                .to_string()
+                .contains("locked by another instance")
+        );
         assert_eq!(streams.state(), State::Starting);
         streams.close_async().await.unwrap();
         assert!(streams.running().await.is_err());
@@ -96,10 +101,7 @@ fn a_topic_that_is_written_and_missing_is_named() {
         let source = topology.add_source::<String, String>("in", Source::topic("in"));
         topology.add_sink("out", &[source], sink);
         let error = failure(&stage.start("a", &topology, &[("max.block.ms", "300")]));
-        assert!(
-            error.contains("sink topic `nowhere` does not exist"),
-            "{error}"
-        );
+        assert!(error.contains("sink topic `nowhere` does not exist"), "{error}");
     }
 }
 

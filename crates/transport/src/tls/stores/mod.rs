@@ -61,8 +61,10 @@ pub enum StoreError {
     #[error("the key password is incorrect or missing; set ssl.key.password")]
     KeyPassword,
     /// It is protected in a way that is not known here.
-    #[error("the store is protected by {0}, which is not supported; re-export it with a recent keytool \
-         or openssl")]
+    #[error(
+        "the store is protected by {0}, which is not supported; re-export it with a recent keytool \
+         or openssl"
+    )]
     Unsupported(String),
     /// It would take too much time or memory.
     #[error("the store has too many {0}")]
