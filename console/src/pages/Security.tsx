@@ -91,7 +91,7 @@ function SetUser({ known, onClose }: Closes & { known?: string }) {
 
 const LIMITS = [
   { name: "producer_byte_rate", title: "Produce rate", unit: "bytes/s", show: byteRate },
-  { name: "consumer_byte_rate", title: "Consume rate", unit: "bytes/s", show: byteRate },
+  { name: "consumer_byte_rate", title: "Fetch rate", unit: "bytes/s", show: byteRate },
   { name: "request_percentage", title: "Request time", unit: "% of one thread", show: BY_UNIT.percent },
   { name: "controller_mutation_rate", title: "Mutation rate", unit: "partitions/s", show: rate },
   { name: "connection_creation_rate", title: "Connections", unit: "new connections/s", show: rate },

@@ -54,7 +54,7 @@ function columns(figures: ReadonlyMap<string, TopicRow>, uses: ReadonlyMap<strin
   return [
     { title: "Topic", value: itself, cell: name },
     numbers("Partitions", (topic) => figures.get(topic)?.partitions, count, 100),
-    numbers("Replicas", (topic) => figures.get(topic)?.replication_factor, count, 92),
+    numbers("Replication", (topic) => figures.get(topic)?.replication_factor, count, 112),
     numbers("Records", (topic) => figures.get(topic)?.records, count, 120),
     numbers("Size", (topic) => figures.get(topic)?.bytes, bytes, 95),
     numbers("Rate", (topic) => figures.get(topic)?.rate, rate, 79),

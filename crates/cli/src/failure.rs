@@ -67,7 +67,7 @@ fn hint(error: &anyhow::Error) -> Option<&'static str> {
         .chain()
         .find_map(|cause| cause.downcast_ref::<client::ClientError>())?;
     if matches!(client_error, client::ClientError::Unreachable(_)) {
-        return Some("start a broker with `gracchus dev`, or specify another with -b");
+        return Some("specify other brokers with -b; for local development, start a broker with `gracchus dev`");
     }
     if matches!(client_error, client::ClientError::UnsupportedApi { .. }) {
         return Some(
@@ -94,7 +94,10 @@ fn hint(error: &anyhow::Error) -> Option<&'static str> {
             "token requests require an authenticated connection that does not itself use a delegation \
                  token",
         ),
-        ErrorCode::UnknownTopicOrPartition => Some("list topics with `gracchus topic list`"),
+        ErrorCode::UnknownTopicOrPartition => {
+            Some("the topic or partition does not exist; list topics with `gracchus topic list`")
+        }
+        ErrorCode::TransactionalIdNotFound => Some("list transactional ids with `gracchus txn list`"),
         ErrorCode::TopicAlreadyExists => Some("add --if-not-exists to succeed if the topic already exists"),
         ErrorCode::NonEmptyGroup => Some("stop the group's members first"),
         ErrorCode::InvalidReplicationFactor => {

@@ -165,10 +165,10 @@ impl Client {
         &self.resources
     }
 
-    /// Connects to any broker, or fails after the timeout `patience`. Use it in tools that should fail fast
+    /// Connects to any broker, or fails after `timeout`. Use it in tools that should fail fast
     /// when the cluster is unreachable.
-    pub async fn connect(&self, patience: Duration) -> Result<(), ClientError> {
-        let deadline = Instant::now() + patience;
+    pub async fn connect(&self, timeout: Duration) -> Result<(), ClientError> {
+        let deadline = Instant::now() + timeout;
         let mut backoff = Backoff::new(self.config());
         loop {
             let error = match timeout_at(deadline, self.to_any()).await {

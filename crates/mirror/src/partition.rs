@@ -379,7 +379,7 @@ impl PartitionCopy {
         if was_beyond && stable_end < self.position {
             let position = self.position;
             return self.stop(format!(
-                "the target ends at offset {position}, the source at {stable_end}: {REPLACED}"
+                "the target is ahead of the source (offset {position} > {stable_end}): {REPLACED}"
             ));
         }
         if self.goal.is_none() && self.position == 0 {

@@ -65,7 +65,7 @@ impl Mirror {
                 Some((source, target)) if source < target => Some((
                     NoticeKind::Stopped,
                     format!(
-                        "the target ends at offset {target}, the source at {source}: the source was \
+                        "the target is ahead of the source (offset {target} > {source}): the source was \
                          truncated"
                     ),
                 )),

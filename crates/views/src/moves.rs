@@ -240,7 +240,7 @@ impl Sight<'_> {
     fn obstacle(&self, moving: &Reassignment) -> Option<String> {
         if self.state.leader.is_none() {
             return Some(format!(
-                "the partition has no leader to replicate from; start one of brokers {}",
+                "the partition has no leader to replicate from; start a broker that hosts it (ids {})",
                 ids(&moving.origin())
             ));
         }
@@ -404,7 +404,7 @@ mod tests {
                 sighted(&[1, 2], &all, dir(None, 0)),
                 "not created the replica yet",
             ),
-            (sighted(&[], &all, dir(None, 0)), "start one of brokers 2,1"),
+            (sighted(&[], &all, dir(None, 0)), "hosts it (ids 2,1)"),
             (
                 sighted(&[1, 3], &all, dir(Some(100), 0)),
                 "the replica on broker 2",

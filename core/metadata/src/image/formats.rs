@@ -39,7 +39,7 @@ impl Format {
     /// What it brings, for people.
     pub fn brings(self) -> &'static str {
         match self {
-            Format::Generations => "a lost node shuts down automatically if it rejoins a recovered quorum",
+            Format::Generations => "nodes left out of `gracchus quorum recover` shut down if they return",
         }
     }
 

@@ -374,7 +374,7 @@ impl Rounds {
                 false => "it keeps its partition leadership because the balancer is stopped",
             };
             tracing::warn!(
-                "slow disk on broker {id}: fsync takes {own_ms} ms, against {peers_ms} ms on other brokers; \
+                "slow disk on broker {id}: fsync takes {own_ms} ms ({peers_ms} ms on other brokers); \
                  {then}"
             );
         }

@@ -52,7 +52,7 @@ impl Standing {
                 event = "controller_lost",
                 old_leader,
                 epoch,
-                "no known quorum leader (epoch {epoch}); it was node {old_leader}"
+                "no known quorum leader (epoch {epoch}); the previous leader was node {old_leader}"
             ),
             _ => {}
         }

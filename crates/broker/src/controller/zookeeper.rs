@@ -69,7 +69,7 @@ impl Host for Coordinated {
                 tracing::warn!(
                     event = "broker_session_expired",
                     broker,
-                    "fencing broker {broker}: its ZooKeeper session or its heartbeats ended"
+                    "fencing broker {broker}: its ZooKeeper session ended, or it stopped sending heartbeats"
                 );
             }
             decision

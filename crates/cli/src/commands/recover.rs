@@ -32,7 +32,7 @@ pub(crate) struct RecoverArgs {
     /// Controller that becomes the only voter [default: the --from node, else the first controller]
     #[arg(long, value_name = "NODE")]
     voter: Option<i32>,
-    /// Join the nodes to a quorum that was recovered elsewhere, identified by this generation
+    /// Join the nodes to a quorum recovered on another machine; use the value printed there
     #[arg(long, value_name = "GENERATION", conflicts_with_all = ["copy", "from", "voter"])]
     join: Option<Generation>,
     /// Apply the recovery [default: dry run]

@@ -242,6 +242,7 @@ fn tell(cluster: &ClusterArgs, resource: &ConfigResource, names: &[&str], done: 
     // `done` is a JSON value that programs compare.
     let verb = match done {
         "not set any more" => "unset",
+        "could be set" => "can be set (dry run: nothing was changed)",
         other => other,
     };
     let sentence = format!("{resource}: {} {verb}", names.join(", "));

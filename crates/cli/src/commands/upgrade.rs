@@ -235,7 +235,7 @@ fn page(releases: &Releases) -> String {
             format!("{}{}", role(node), if node.is_fenced { " (fenced)" } else { "" }),
             node.version
                 .clone()
-                .unwrap_or_else(|| "earlier, or Apache Kafka".to_owned()),
+                .unwrap_or_else(|| "older Gracchus, or Apache Kafka".to_owned()),
             highest(node, FORMAT).to_string(),
             highest(node, METADATA_VERSION).to_string(),
         ]

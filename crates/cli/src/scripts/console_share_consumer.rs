@@ -41,7 +41,7 @@ const FLAGS: &[Flag] = &[
     flag("reject", "Reject records once they are printed."),
     flag(
         "reject-message-on-error",
-        "Reject a record that cannot be printed; has no effect, since every record can be.",
+        "Accepted for compatibility; formatting a record never fails.",
     ),
     flag("release", "Release records once they are printed."),
     option(

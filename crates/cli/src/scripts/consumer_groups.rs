@@ -527,7 +527,7 @@ pub(super) fn target(parsed: &Parsed) -> Result<Option<Target>, Misuse> {
 async fn reset_offsets(client: &Client, parsed: &Parsed) -> anyhow::Result<()> {
     if !parsed.has("execute") && !parsed.has("dry-run") {
         eprintln!(
-            "WARN: No action will be performed as the --execute option is missing. Add --dry-run to say so."
+            "WARN: No action will be performed as the --execute option is missing. Add --dry-run to suppress this warning."
         );
     }
     let groups = groups(client, parsed).await?;

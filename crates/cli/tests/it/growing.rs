@@ -159,7 +159,7 @@ fn the_log_records_a_failover_and_tells_a_crash_from_a_shutdown() {
         .ok();
     drop(second);
     until(|| logs("WARN fencing broker 2: no heartbeat for 9000 ms (broker.session.timeout.ms)\n"));
-    until(|| logs("t-0: leader 2 -> 1, epoch 1, ISR [2, 1] -> [1]"));
+    until(|| logs("t-0: leader 2 -> 1, leader epoch 1, ISR [2, 1] -> [1]"));
     until(|| logs("3 leader changes, 3 under-replicated, 1 offline"));
     let second = site.start(2, &join);
     until(|| logs("ISR [1] -> [1, 2]") && logs("u-0: leader none -> 2"));

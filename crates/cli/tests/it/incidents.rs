@@ -103,7 +103,7 @@ fn a_disk_hangs(site: &Site, hang: &str) {
         let fenced = json!({"level": "WARN", "event": "broker_fenced", "broker": 3});
         site.logs(&[id], &fenced, "broker 3 fenced without a controlled shutdown");
         let moved = json!({"topic": "h", "partition": 0, "old_leader": 3, "leader": 1, "leader_epoch": 1});
-        site.logs(&[id], &moved, "h-0: leader 3 -> 1, epoch 1, ISR [3, 1] -> [1]");
+        site.logs(&[id], &moved, "h-0: leader 3 -> 1, leader epoch 1, ISR [3, 1] -> [1]");
     }
     fs::remove_file(hang).unwrap();
     site.logs(
@@ -114,7 +114,7 @@ fn a_disk_hangs(site: &Site, hang: &str) {
     site.logs(
         &[1],
         &json!({"topic": "h"}),
-        "h-0: leader 1, epoch 1, ISR [1] -> [1, 3]",
+        "h-0: leader 1, leader epoch 1, ISR [1] -> [1, 3]",
     );
 }
 
@@ -141,7 +141,7 @@ fn a_broker_is_killed(site: &Site, second: Node) -> Node {
         let lines = site.lines(
             &[id],
             &fields,
-            ": leader 2 -> 1, epoch 1, ISR [2, 1, 3] -> [1, 3]",
+            ": leader 2 -> 1, leader epoch 1, ISR [2, 1, 3] -> [1, 3]",
         );
         let partitions = lines.iter().map(|line| line["partition"].as_i64().unwrap());
         assert!(partitions.eq(0..50), "{lines:?}");

@@ -150,11 +150,11 @@ impl ShareConsumer {
         self.membership.as_mut().ok_or_else(not_subscribed)
     }
 
-    /// Waits for records, and returns none after the timeout `patience`. Depending on
+    /// Waits for records, and returns none after `timeout`. Depending on
     /// `share.acknowledgement.mode`, this accepts the records of the previous poll, or requires that they are
     /// already acknowledged.
-    pub async fn poll(&mut self, patience: Duration) -> Result<Vec<ShareRecord>, ClientError> {
-        let deadline = Instant::now().checked_add(patience);
+    pub async fn poll(&mut self, timeout: Duration) -> Result<Vec<ShareRecord>, ClientError> {
+        let deadline = Instant::now().checked_add(timeout);
         self.membership()?.note_poll();
         self.accept_by_the_way();
         if !self.unjudged.is_empty() {

@@ -102,7 +102,7 @@ fn a_source_that_lacks_one_record_is_told_from_a_leader_that_has_not_committed_i
             stable_end: 9,
         },
     );
-    assert!(why_stopped(&copy).contains("ends at offset 10, the source at 9"));
+    assert!(why_stopped(&copy).contains("ahead of the source (offset 10 > 9)"));
 
     let mut copy = resumed(pair(false), 9);
     read(&mut copy, records(&[], 9));

@@ -55,7 +55,7 @@ async fn a_copy_that_the_source_does_not_go_on_from_is_stopped_and_differs() {
     let progress = sides.catch_up().await;
     let told = grave(&progress.notices);
     assert!(
-        told[0].starts_with("Stopped longer-0: the target ends at offset 9, the source at 5"),
+        told[0].starts_with("Stopped longer-0: the target is ahead of the source (offset 9 > 5)"),
         "{told:?}"
     );
     assert!(

@@ -217,7 +217,7 @@ fn a_store_that_is_cut_or_asks_for_endless_hashing_is_refused() {
             keys: None,
         },
     );
-    assert_eq!(read.err(), Some(StoreError::TooMuch("rounds of hashing")));
+    assert_eq!(read.err(), Some(StoreError::TooMuch("key derivation iterations")));
 }
 
 #[tokio::test]

@@ -185,7 +185,7 @@ impl Trust {
         // A trust store is never empty, unless CRLs have emptied it.
         if self.all.is_empty() && self.crls.next_update().is_none() {
             let problem = "UnknownIssuer: the system has no CA certificates; install ca-certificates, or set a \
-                           trust store or SSL_CERT_FILE";
+                           truststore or SSL_CERT_FILE";
             return Err(Error::General(problem.to_owned()));
         }
         self.believe(der, others, now, KeyUsage::server_auth(), |between| {

@@ -47,7 +47,7 @@ impl Handler for BrokerRegistration {
         Reply::after(decided, Keeps::Bytes(0), move |reply| {
             let joined = outcome(reply);
             match &joined {
-                Ok(epoch) => tracing::info!(broker = id, %epoch, "broker registered"),
+                Ok(epoch) => tracing::debug!(broker = id, %epoch, "broker registered"),
                 Err(why) => {
                     // Who comes back soon after a crash tries many times a second.
                     if let Some(left_out) = REFUSALS.permit() {

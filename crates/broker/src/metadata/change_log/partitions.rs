@@ -183,7 +183,7 @@ impl Change<'_> {
                     partition_epoch,
                     ?old_isr,
                     ?isr,
-                    "{topic}-{partition}: {leadership}, epoch {leader_epoch}, ISR {old_isr:?} -> {isr:?}"
+                    "{topic}-{partition}: {leadership}, leader epoch {leader_epoch}, ISR {old_isr:?} -> {isr:?}"
                 )
             };
         }

@@ -235,13 +235,13 @@ impl Watchdog {
                     %path,
                     timeout_ms,
                     "log directory {path} is hung: fsync did not complete within {timeout_ms} ms \
-                     (log.dir.hang.timeout.ms); this broker asks to be fenced and rejects clients until the \
+                     (log.dir.hang.timeout.ms); this broker requests fencing and rejects clients until the \
                      disk responds; affects {affected}"
                 );
             }
             None => tracing::warn!(
                 event = "log_dir_responsive",
-                "no online log directory is hung now; this broker is serving clients again"
+                "all online log directories are responding; this broker is serving clients again"
             ),
         }
     }

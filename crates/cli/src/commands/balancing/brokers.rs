@@ -106,7 +106,7 @@ async fn list(args: ClusterArgs) -> anyhow::Result<()> {
         ]);
     }
     let columns = [
-        "ID", "ADDRESS", "RACK", "STATE", "REPLICAS", "LEADERS", "SIZE", "FREE", "SYNC",
+        "ID", "ADDRESS", "RACK", "STATE", "REPLICAS", "LEADERS", "SIZE", "FREE", "FSYNC",
     ];
     let balancer = look.balancer();
     let page = output::table(&columns, rows) + &output::harmless(&balancer) + "\n";

@@ -209,7 +209,7 @@ impl Checks<'_> {
         }
         if self.way.to == Kind::Kafka {
             if state.level(FORMAT) > 0 {
-                let text = "is finalised, which prevents Apache Kafka from starting: downgrade it if still \
+                let text = "is finalized, which prevents Apache Kafka from starting: downgrade it if still \
                      possible (see docs/operations/restarts-and-upgrades.md)";
                 self.stop(EVERY_STEP, format!("{FORMAT} {} {text}", state.level(FORMAT)));
             }

@@ -76,7 +76,7 @@ pub(crate) struct MoveArgs {
     /// rollback
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(i32).range(1..))]
     id_offset: i32,
-    /// Offset of Gracchus ports above Apache Kafka's when both share a host
+    /// Number added to Apache Kafka's ports for a Gracchus node on the same host
     #[arg(long, value_name = "N", default_value_t = 1000, value_parser = clap::value_parser!(u16).range(1..))]
     port_offset: u16,
     /// Directory for the new nodes' configuration files

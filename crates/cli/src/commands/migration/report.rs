@@ -27,7 +27,7 @@ pub(super) fn left(step: Step, state: &State, way: &Way) -> Option<String> {
         Step::Nodes => {
             let old = files::unreplaced(state, way).into_iter();
             let pairs = old.map(|it| format!("{} (replaces {})", way.twin(it.id), it.id));
-            Some(format!("add node {}", listed(pairs.collect())?))
+            Some(format!("add nodes {}", listed(pairs.collect())?))
         }
         Step::Trial => Some(format!("reassign one replica each of {}", due(Goal::One)?)),
         Step::Replicas => {
@@ -41,7 +41,7 @@ pub(super) fn left(step: Step, state: &State, way: &Way) -> Option<String> {
         Step::Voters => {
             let old = listed(seats::old_voters(state, way).iter().map(i32::to_string).collect());
             let coming = seats::next(state, way).map(|_| "add the new controllers".to_owned());
-            old.map(|old| format!("replace voter {old}")).or(coming)
+            old.map(|old| format!("replace the old voters (ids {old})")).or(coming)
         }
         Step::Retire => {
             // A controller that is gone cannot be unregistered before 4.4, and is in nobody's way.
@@ -50,7 +50,7 @@ pub(super) fn left(step: Step, state: &State, way: &Way) -> Option<String> {
                 .into_iter()
                 .filter(|it| it.is_running || it.broker.is_some());
             let ids = listed(old.map(|node| node.id.to_string()).collect())?;
-            Some(format!("stop and unregister node {ids}"))
+            Some(format!("stop and unregister the old nodes (ids {ids})"))
         }
     }
 }

@@ -83,7 +83,7 @@ pub(super) async fn add_nodes(run: &Run, mut state: State, folder: &Path) -> any
             return Ok(());
         }
         patience
-            .wait_for_people(&format!("node {} to start", named(lacking)))
+            .wait_for_people(&format!("the new nodes to start (ids {})", named(lacking)))
             .await?;
         state = run.look().await?;
     }
@@ -260,7 +260,7 @@ pub(super) async fn retire(run: &Run) -> anyhow::Result<()> {
             ));
             run.say(&format!("then stop the old nodes (ids {ids})"));
         }
-        patience.wait_for_people(&format!("node {ids} to stop")).await?;
+        patience.wait_for_people(&format!("the old nodes to stop (ids {ids})")).await?;
     }
 }
 

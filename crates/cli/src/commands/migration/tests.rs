@@ -332,7 +332,7 @@ fn a_secured_node_passes_without_its_secrets_and_a_new_one_has_to_be_as_secure()
 fn a_finalised_format_closes_the_way_back() {
     let mut state = cluster(&SIX, &[]);
     state.levels.insert("gracchus.format".to_owned(), 1);
-    assert!(stopping(&state, &way(Kind::Kafka), Step::Nodes).contains("finalised"));
+    assert!(stopping(&state, &way(Kind::Kafka), Step::Nodes).contains("finalized"));
 }
 
 #[test]

@@ -64,8 +64,12 @@ async fn tell(client: &Client, chosen: &Described, format: Format) -> anyhow::Re
         !findings.different.contains_key(*it) && !findings.not_compared.contains_key(*it)
     };
     let same = chosen.keys().filter(is_same).count();
+    let skipped = match findings.not_compared.len() {
+        0 => String::new(),
+        count => format!("; {} not fully compared", counted(count, "partition")),
+    };
     lines.push(format!(
-        "replicas match in {same} of {} ({} compared)",
+        "replicas match in {same} of {} ({} compared){skipped}",
         counted(chosen.len(), "partition"),
         counted(offsets, "offset")
     ));

@@ -28,7 +28,7 @@ impl Rounds {
         let rounds = u32::try_from(rounds).unwrap_or(u32::MAX);
         self.0 = self.0.saturating_add(rounds);
         if self.0 > ROUNDS_MAX {
-            return Err(StoreError::TooMuch("rounds of hashing"));
+            return Err(StoreError::TooMuch("key derivation iterations"));
         }
         Ok((salt, sound(NonZeroU32::new(rounds))?))
     }
