@@ -536,7 +536,7 @@ value: string | null,
 /**
  * In words, such as `topic` or `built in`.
  */
-from: string, 
+from: string,
 /**
  * The same in Kafka's terms, such as `topic` or `default`.
  */
@@ -592,7 +592,7 @@ value: string,
 /**
  * Where it is set, in words.
  */
-from: string, 
+from: string,
 /**
  * The same in Kafka's terms.
  */

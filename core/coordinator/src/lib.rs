@@ -56,7 +56,7 @@ pub use request::{
     OffsetToCommit, Protocol, Rejoins, Stability, SubscribedTopic, SyncGroup, Synced, TopicToFetch,
     UnstableOffset,
 };
-pub use shard::{Cause, GroupEvent, GroupShard, Happening, Marker, Step, Write};
+pub use shard::{Cause, GroupEvent, GroupShard, Happening, Marker, Step, Write, abridged};
 pub use share::{
     DescribedShareGroup, Errand, SHARE_ASSIGNOR, Setback, ShareFact, ShareHeartbeat, StatePartitions,
     StateTopic, StateTopics,

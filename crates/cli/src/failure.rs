@@ -67,7 +67,9 @@ fn hint(error: &anyhow::Error) -> Option<&'static str> {
         .chain()
         .find_map(|cause| cause.downcast_ref::<client::ClientError>())?;
     if matches!(client_error, client::ClientError::Unreachable(_)) {
-        return Some("specify other brokers with -b; for local development, start a broker with `gracchus dev`");
+        return Some(
+            "specify other brokers with -b; for local development, start a broker with `gracchus dev`",
+        );
     }
     if matches!(client_error, client::ClientError::UnsupportedApi { .. }) {
         return Some(

@@ -135,7 +135,8 @@ fn complain(path: &str, text: &str) -> Option<Complaint> {
 /// The first entry that the text has. Identifiers and format arguments, such as `for_good` and `{folder}`, are not prose.
 fn private_word(text: &str) -> Option<&'static (&'static str, &'static str)> {
     let text = text.to_lowercase();
-    let words = text.split_whitespace().filter(|word| *word != "\\");
+    let words = text.split(|c: char| c.is_whitespace() || c == '<' || c == '>');
+    let words = words.filter(|word| !["", "\\"].contains(word));
     let is_punctuation = |c: char| ",.;:!?\"'()[]".contains(c);
     let words: Vec<&str> = words.map(|word| word.trim_matches(is_punctuation)).collect();
     let text = format!(" {} ", words.join(" "));

@@ -379,12 +379,7 @@ fn a_broker_that_cannot_work_with_the_clusters_features_is_refused() {
     };
     cluster.write(vec![later.into()]);
     let result = cluster.join(&registration(2));
-    assert!(
-        result
-            .unwrap_err()
-            .to_string()
-            .contains("group.version at level 9")
-    );
+    assert!(result.unwrap_err().to_string().contains("group.version level 9"));
 }
 
 #[test]

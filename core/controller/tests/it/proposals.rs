@@ -203,7 +203,7 @@ minimum u 2
     set
     u: 1 leads, in sync 1 3
 minimum cluster none
-    min.insync.replicas of the cluster cannot be removed while replicas can be eligible: set it to another value
+    the cluster-wide min.insync.replicas cannot be removed while ELR is enabled; set another value instead
 minimum 1 2
     min.insync.replicas cannot be set for a single broker: set it for the cluster or a topic
 ",
@@ -364,7 +364,7 @@ level metadata.version 33 up
 level kraft.version 1 up
     set
 level group.version 1 sideways
-    The upgrade type is none that is known.
+    Unknown upgrade type.
 ",
     );
 }

@@ -36,7 +36,7 @@ use crate::config::GroupConfig;
 use crate::ledger::GroupType;
 use crate::record::Record;
 use crate::recorded::{Fact, Facts, HeldPartitions, Holding, Kind, RecordedGroup, put};
-use crate::shard::{Context, Happening};
+use crate::shard::Context;
 use crate::tally::Tally;
 use crate::time::Now;
 use crate::watch::TICK_MS;
@@ -184,7 +184,7 @@ impl ConsumerGroup {
         match self.members() {
             0 => {
                 self.set_target_epoch(self.facts.group_epoch(), 0);
-                context.tell(&self.id, self.facts.group_epoch(), Happening::Empty);
+                self.report_empty(context);
             }
             // The heartbeats of classic members have nothing assigned.
             _ => self.watch.wake_by(context.now.after(10 * TICK_MS)),

@@ -185,6 +185,15 @@ impl<K: Kind> RecordedGroup<K> {
         }
     }
 
+    /// Reports that the last member is gone, and why.
+    pub(crate) fn report_empty<T>(&self, context: &mut Context<'_, T>) {
+        let epoch = self.facts.group_epoch();
+        match self.cause.clone() {
+            Some(cause) => context.tell_why(&self.id, epoch, Happening::Empty, cause),
+            None => context.tell(&self.id, epoch, Happening::Empty),
+        }
+    }
+
     fn count_settled(&mut self, holding: &Holding<K::Held>, change: isize) {
         if holding.state == MemberState::Stable {
             self.settled.add(&holding.epoch, change);

@@ -17,7 +17,7 @@ pub struct GroupEvent {
     pub generation: i32,
     /// What happened.
     pub what: Happening,
-    /// Why a rebalance started or a member expired.
+    /// Why a rebalance started, a member expired or the group became empty.
     pub cause: Option<Cause>,
 }
 
@@ -107,6 +107,13 @@ pub enum Cause {
     Downgraded,
 }
 
+/// The start of a client's text, for a log line. Ids and reasons can be 32 KiB long.
+pub fn abridged(text: &str) -> &str {
+    const BYTES_MAX: usize = 300;
+    text.get(..text.floor_char_boundary(BYTES_MAX))
+        .unwrap_or_default()
+}
+
 impl fmt::Display for Cause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -116,13 +123,15 @@ impl fmt::Display for Cause {
                 client_host,
             } => write!(
                 f,
-                "member {member:?} joined (client.id {client_id:?}, host {client_host})"
+                "member {:?} joined (client.id {:?}, host {client_host})",
+                abridged(member),
+                abridged(client_id)
             ),
-            Cause::Rejoined(member) => write!(f, "member {member:?} rejoined"),
-            Cause::Updated(member) => write!(f, "member {member:?} changed its subscription"),
-            Cause::Restarted(member) => write!(f, "static member {member:?} restarted"),
-            Cause::Left(member) => write!(f, "member {member:?} left"),
-            Cause::Expired(member) => write!(f, "member {member:?} expired"),
+            Cause::Rejoined(member) => write!(f, "member {:?} rejoined", abridged(member)),
+            Cause::Updated(member) => write!(f, "member {:?} changed its subscription", abridged(member)),
+            Cause::Restarted(member) => write!(f, "static member {:?} restarted", abridged(member)),
+            Cause::Left(member) => write!(f, "member {:?} left", abridged(member)),
+            Cause::Expired(member) => write!(f, "member {:?} expired", abridged(member)),
             Cause::SessionTimeout => f.write_str("no heartbeat within the session timeout"),
             Cause::RebalanceTimeout => {
                 f.write_str("it did not complete the rebalance within max.poll.interval.ms")
@@ -137,7 +146,12 @@ impl fmt::Display for Cause {
 
 impl fmt::Display for GroupEvent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "group {:?}, generation {}: ", self.group, self.generation)?;
+        write!(
+            f,
+            "group {:?}, generation {}: ",
+            abridged(&self.group),
+            self.generation
+        )?;
         match &self.what {
             Happening::Rebalances => f.write_str("rebalance started"),
             Happening::Gathered(members) => write!(f, "{} joined", counted(members, "member")),
@@ -157,7 +171,7 @@ impl fmt::Display for GroupEvent {
             ),
             Happening::Stable => f.write_str("state is Stable"),
             Happening::Empty => f.write_str("state is Empty"),
-            Happening::Expired(member) => write!(f, "member {member:?} expired"),
+            Happening::Expired(member) => write!(f, "member {:?} expired", abridged(member)),
         }?;
         self.cause.iter().try_for_each(|cause| write!(f, ": {cause}"))
     }

@@ -20,7 +20,7 @@ use std::sync::Arc;
 
 use wire::records::{ControlRecordType, EndTransactionMarker};
 
-pub use event::{Cause, GroupEvent, Happening};
+pub use event::{Cause, GroupEvent, Happening, abridged};
 use expiry::Doomed;
 use flight::Flights;
 use removal::Removals;

@@ -25,7 +25,7 @@ use crate::consumer::{DescribedConsumer, GroupEpoch, Partitions, Subscriber, Sub
 use crate::ledger::GroupType;
 use crate::record::Record;
 use crate::recorded::{Facts, HeldPartitions, Kind, RecordedGroup};
-use crate::shard::{Context, Happening};
+use crate::shard::Context;
 use crate::time::Now;
 
 /// What clients call the one way in which share groups are assigned.
@@ -131,7 +131,7 @@ impl ShareGroup {
         self.regroup(context);
         if self.members() == 0 {
             self.set_target_epoch(self.epoch(), 0);
-            context.tell(&self.id, self.epoch(), Happening::Empty);
+            self.report_empty(context);
         }
     }
 

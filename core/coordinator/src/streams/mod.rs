@@ -44,7 +44,7 @@ use crate::config::GroupConfig;
 use crate::ledger::GroupType;
 use crate::record::Record;
 use crate::recorded::{Fact, Facts, Kind, RecordedGroup, put};
-use crate::shard::{Context, Happening};
+use crate::shard::Context;
 use crate::time::Now;
 
 /// After a member has gone or a write has failed, the group is looked at so soon.
@@ -247,7 +247,7 @@ impl StreamsGroup {
         let epoch = self.facts.group_epoch();
         self.set_target_epoch(epoch, 0);
         (self.own.shutdown, self.own.read) = Default::default();
-        context.tell(&self.id, epoch, Happening::Empty);
+        self.report_empty(context);
     }
 
     /// Does what is due, and sets when to look again.

@@ -331,7 +331,9 @@ pub enum OpenError {
         error: io::Error,
     },
     /// Another process uses the directory (rule 104).
-    #[error("{path} is in use by another broker; stop that broker, or use another directory (log.dirs or --data-dir)")]
+    #[error(
+        "{path} is in use by another broker; stop that broker, or use another directory (log.dirs or --data-dir)"
+    )]
     Locked {
         /// The directory.
         path: String,

@@ -70,11 +70,11 @@ impl Groups {
 
 /// Logs a step of a rebalance, with the fields that docs/operations/logs.md lists.
 fn log_event(step: &GroupEvent) {
-    let (group, generation) = (&*step.group, step.generation);
+    let (group, generation) = (coordinator::abridged(&step.group), step.generation);
     let cause = step.cause.as_ref().map(tracing::field::display);
     let event = match &step.what {
         Happening::Expired(member) => {
-            let (event, member) = ("member_expired", &**member);
+            let (event, member) = ("member_expired", coordinator::abridged(member));
             return tracing::warn!(event, group, generation, member, cause, "{step}");
         }
         Happening::Rebalances => "rebalance_started",

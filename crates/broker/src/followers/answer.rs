@@ -14,11 +14,15 @@ use super::leader::Leader;
 use super::request;
 use super::thread::{FetcherThread, Link};
 use crate::dispatch::steady_ms;
+use crate::network::LogLimit;
 use crate::replicas::{Cut, HostedPartition, Truncations};
 
 /// What ListOffsets is asked for.
 const EARLIEST: i64 = -2;
 const LATEST: i64 = -1;
+
+/// A leader that denies a fetch denies every partition, at every retry.
+static DENIALS: LogLimit = LogLimit::new();
 
 /// What is to be done about a partition after its part of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -194,6 +198,19 @@ pub(super) fn judge(
         }
         Some(ErrorCode::None) => append(partition, said, data, truncations),
         Some(ErrorCode::OffsetOutOfRange) => Next::OutOfRange,
+        Some(code @ (ErrorCode::ClusterAuthorizationFailed | ErrorCode::TopicAuthorizationFailed)) => {
+            if let Some(left_out) = DENIALS.permit() {
+                tracing::warn!(
+                    left_out,
+                    "{}: leader {} denied the replica fetch ({}); check that all brokers have the same \
+                     inter.broker.listener.name, and that this broker's principal is a super user",
+                    partition.topic_partition(),
+                    said.following.leader,
+                    code.name()
+                );
+            }
+            Next::PutOff
+        }
         code => {
             let name = code.map_or("unknown error code", ErrorCode::name);
             tracing::debug!(

@@ -335,7 +335,7 @@ fn directories_that_do_not_fit_together_are_told_in_words() {
         node_id: BrokerId(5),
         ..both.clone()
     };
-    assert!(text(&wrong_node).contains("belongs to node 1, this is node 5"));
+    assert!(text(&wrong_node).contains("belongs to node 1, but this is node 5"));
     let meta = std::fs::read_to_string(first.join("meta.properties")).unwrap();
     std::fs::write(second.join("meta.properties"), &meta).unwrap();
     assert!(text(&both).contains("same directory.id"));

@@ -26,12 +26,11 @@ pub(crate) enum Cut {
 }
 
 /// Logs the truncations of one fetch round: a line each for the first few, and a summary of the rest on drop.
+/// A loss of committed records always gets its own line.
 #[derive(Default)]
 pub(crate) struct Truncations {
     leader: BrokerId,
     uncommitted: Burst,
-    /// Those below the high watermark.
-    committed: Burst,
 }
 
 impl Truncations {
@@ -51,7 +50,7 @@ impl Truncations {
         let (event, topic, partition) = ("log_truncated", &*name.topic, name.partition);
         let (from, to, leader, leader_epoch) = (from.0, to.0, leader.0, leader_epoch.0);
         match loss {
-            Some(CutLoss { committed, .. }) if self.committed.admits(name) => tracing::error!(
+            Some(CutLoss { committed, .. }) => tracing::error!(
                 event,
                 topic,
                 partition,
@@ -65,7 +64,7 @@ impl Truncations {
             None if self.uncommitted.admits(name) => {
                 tracing::info!(event, topic, partition, from, to, leader, leader_epoch, "{line}");
             }
-            _ => tracing::debug!("{line}"),
+            None => tracing::debug!("{line}"),
         }
     }
 }
@@ -74,13 +73,8 @@ impl Drop for Truncations {
     fn drop(&mut self) {
         let leader = self.leader;
         if let Some(rest) = self.uncommitted.rest() {
-            tracing::info!("also truncated {rest} to match leader {leader}");
-        }
-        if let Some(rest) = self.committed.rest() {
-            tracing::error!(
-                "also truncated {rest} below the high watermark to match leader {leader}; committed \
-                 records are lost"
-            );
+            let (event, count) = ("log_truncated_summary", rest.count());
+            tracing::info!(event, count, "also truncated {rest} to match leader {leader}");
         }
     }
 }

@@ -166,6 +166,8 @@ impl Replicas {
         let shrinks = std::mem::take(&mut self.in_sync_changes.lock().shrinks);
         if let Some(rest) = shrinks.rest() {
             tracing::warn!(
+                event = "isr_shrink_summary",
+                count = rest.count(),
                 "also requested an ISR shrink for {rest}: followers not caught up for {} ms \
                  (replica.lag.time.max.ms)",
                 self.config.replication.lag_time_max_ms

@@ -25,6 +25,10 @@ impl PartitionList {
         list
     }
 
+    pub(super) fn count(&self) -> usize {
+        self.count
+    }
+
     fn push(&mut self, partition: impl fmt::Display) {
         self.count += 1;
         if self.named.len() < NAMED {

@@ -459,7 +459,12 @@ impl Replicas {
             self.set_unopened_aside(&topic.name, *index, hosted);
         }
         if let Some(rest) = deleted.rest() {
-            tracing::info!("also deleting the local replicas of {rest} after reassignment");
+            let (event, count) = ("replica_deleted_summary", rest.count());
+            tracing::info!(
+                event,
+                count,
+                "also deleting the local replicas of {rest} after reassignment"
+            );
         }
     }
 

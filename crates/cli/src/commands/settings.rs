@@ -239,17 +239,21 @@ pub(super) fn topic_hint(name: &str) -> String {
 }
 
 fn tell(cluster: &ClusterArgs, resource: &ConfigResource, names: &[&str], done: &str) -> anyhow::Result<()> {
-    // `done` is a JSON value that programs compare.
+    // `done` and `of` are JSON values that programs compare.
     let verb = match done {
         "not set any more" => "unset",
         "could be set" => "can be set (dry run: nothing was changed)",
         other => other,
     };
     let sentence = format!("{resource}: {} {verb}", names.join(", "));
+    let of = match resource {
+        ConfigResource::Loggers(id) => format!("the log of broker {id}"),
+        other => other.to_string(),
+    };
     output::done(
         cluster.output,
         &sentence,
-        &json!({ "of": resource.to_string(), "settings": names, "result": done }),
+        &json!({ "of": of, "settings": names, "result": done }),
     )
 }
 

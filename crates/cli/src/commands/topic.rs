@@ -144,7 +144,7 @@ async fn create_command(args: CreateArgs) -> anyhow::Result<()> {
         Ok(()) if args.dry_run => format!("topic {} could be created", args.name),
         Ok(()) => format!("created topic {}", args.name),
         Err(error) if args.if_not_exists && error.code() == Some(ErrorCode::TopicAlreadyExists) => {
-            format!("topic {} already exists", args.name)
+            format!("topic {} exists already", args.name)
         }
         Err(error) => return Err(every_mistake(&topic, error)),
     };

@@ -336,7 +336,7 @@ mod tests {
     #[test]
     fn a_class_that_is_not_there_is_named() {
         let error = Formatter::new(Some("com.example.Avro"), &[]).unwrap_err();
-        assert!(error.to_string().contains("Avro; only Kafka's string"));
+        assert!(error.to_string().contains("Avro; only Kafka's Default"));
     }
 
     #[test]

@@ -62,7 +62,7 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
         done.code == 1 && done.err.contains("still hosts replicas of three-0;")
     });
     until("the balancer says why", || {
-        on("broker list").out.contains("such as three-0 of broker 3")
+        on("broker list").out.contains("three-0 on broker 3")
     });
 
     on("topic delete three").ok();
@@ -99,7 +99,7 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
         done.code == 0 && done.out.starts_with("broker 1 is empty")
     });
     until("it is removed", || {
-        on("broker remove 1").out == "broker 1 is removed\n"
+        on("broker remove 1").out == "broker 1 removed\n"
     });
     until("two brokers", || column(&on, "replicas") == [6, 6]);
     until_it(&on, "consume two --from-beginning --until-end", |done| {

@@ -243,7 +243,7 @@ fn a_setting_reaches_whoever_leads(on: &dyn Fn(&[&str], &str) -> String, servers
     for id in ["1", "2", "3"] {
         on(&["config", "set", "--broker", id, "message.max.bytes=1000"], "");
         let described = on(&["config", "describe", "--broker", id], "");
-        assert!(described.contains("broker, set while it ran"), "{described}");
+        assert!(described.contains("dynamic broker"), "{described}");
     }
     for partition in ["0", "1", "2"] {
         let produce = ["produce", "small", "-v", &large, "-p", partition, "-b", servers];

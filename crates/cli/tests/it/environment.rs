@@ -340,7 +340,7 @@ fn a_security_variable_that_cannot_be_honoured_stops_the_start_before_the_format
         (
             "SSL",
             "KAFKA_TLS_CLIENT_AUTH=required\nKAFKA_CFG_SSL_CLIENT_AUTH=none",
-            "another value",
+            "a different value",
         ),
         (
             "SSL",

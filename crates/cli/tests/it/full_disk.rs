@@ -61,7 +61,7 @@ fn fill_and_free(folder: TempDir) {
         assert!(line.contains(&format!("still waiting: {what}")), "{line}");
         (child, errors)
     };
-    let (mut producer, _errors) = told(&["produce", "t", "-v", "after"], "writing to t-0: ");
+    let (mut producer, _errors) = told(&["produce", "t", "-v", "after"], "producing to t-0: ");
     let consumer = ["consume", "t", "-g", "new", "-f", "-n", "2"];
     let (consumer, _more) = told(&consumer, "joining group `new`: ");
 

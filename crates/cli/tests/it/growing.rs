@@ -128,8 +128,8 @@ fn one_node_grows_to_three_and_its_partitions_move_among_them() {
     // Each command may ask another broker, which may not have heard yet what the one before has told.
     until(|| site.shows("cluster health", "--all --min-replication-factor 3"));
     let raise = "partition move --all --min-replication-factor 3";
-    until(|| site.shows(&format!("{raise} --dry-run"), "3 partitions would move"));
-    assert!(site.run(raise).ok().starts_with("moved 3 partitions"));
+    until(|| site.shows(&format!("{raise} --dry-run"), "3 partitions would be reassigned"));
+    assert!(site.run(raise).ok().starts_with("reassigned 3 partitions"));
     until(|| site.run("cluster health").out == "healthy: 3 brokers, 3 partitions\n");
     until(|| site.run(raise).out == "all partitions have the requested assignment\n");
     let same = "replicas match in 3 of 3 partitions (3 offsets compared)\n";
@@ -164,7 +164,7 @@ fn the_log_records_a_failover_and_tells_a_crash_from_a_shutdown() {
     let second = site.start(2, &join);
     until(|| logs("ISR [1] -> [1, 2]") && logs("u-0: leader none -> 2"));
     terminate(&second.0);
-    until(|| logs("INFO broker 2 fenced after a controlled shutdown"));
+    until(|| logs("INFO broker 2 fenced in a controlled shutdown"));
 }
 
 fn directories_change_and_mistakes_are_refused(site: &Site) {
@@ -174,7 +174,7 @@ fn directories_change_and_mistakes_are_refused(site: &Site) {
         assert!(site.folder.path().join(dir).join("t-0").exists());
     }
     for (wrong, words) in [
-        ("t --to 1,9", "no broker 9"),
+        ("t --to 1,9", "broker 9 does not exist"),
         ("t --to 1,2", "--replication-factor"),
         ("t:7 --to 1", "partition t-7 does not exist"),
         ("t --log-dir 1:/nowhere", "no log directory /nowhere"),

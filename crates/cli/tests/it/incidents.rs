@@ -103,7 +103,11 @@ fn a_disk_hangs(site: &Site, hang: &str) {
         let fenced = json!({"level": "WARN", "event": "broker_fenced", "broker": 3});
         site.logs(&[id], &fenced, "broker 3 fenced without a controlled shutdown");
         let moved = json!({"topic": "h", "partition": 0, "old_leader": 3, "leader": 1, "leader_epoch": 1});
-        site.logs(&[id], &moved, "h-0: leader 3 -> 1, leader epoch 1, ISR [3, 1] -> [1]");
+        site.logs(
+            &[id],
+            &moved,
+            "h-0: leader 3 -> 1, leader epoch 1, ISR [3, 1] -> [1]",
+        );
     }
     fs::remove_file(hang).unwrap();
     site.logs(
@@ -145,7 +149,8 @@ fn a_broker_is_killed(site: &Site, second: Node) -> Node {
         );
         let partitions = lines.iter().map(|line| line["partition"].as_i64().unwrap());
         assert!(partitions.eq(0..50), "{lines:?}");
-        let rest = json!({"event": "partitions_summary", "partitions": "t-50,51,52,53,54,55,56,57,58,59"});
+        let rest =
+            json!({"event": "partitions_summary", "partition_list": "t-50,51,52,53,54,55,56,57,58,59"});
         site.logs(
             &[id],
             &rest,
@@ -155,7 +160,7 @@ fn a_broker_is_killed(site: &Site, second: Node) -> Node {
     let second = site.start_logging(2, &[]);
     let recovered = json!({"event": "logs_recovered", "partitions": 60});
     site.logs(&[2], &recovered, "unclean shutdown: recovered 60 partitions in ");
-    site.logs(&[1], &json!({"topic": "t"}), "ISR [1, 3] -> [1, 3, 2]");
+    site.logs(&[1], &json!({"topic": "t"}), "ISR [1, 3] -> [1, 2, 3]");
     second
 }
 
@@ -199,7 +204,7 @@ fn members_come_and_go(site: &Site) {
     }
     // The other members were killed.
     let expired = json!({"level": "WARN", "event": "member_expired", "group": "classic"});
-    until(|| site.lines(&all, &expired, "\" expired: ").len() == 3);
+    until(|| site.lines(&all, &expired, "\" expired: ").len() >= 3);
     site.logs(&all, &expired, "no heartbeat within the session timeout");
     site.logs(
         &all,

@@ -281,7 +281,7 @@ fn a_run_in_which_nothing_was_written_measures_nothing() {
     let dev = Dev::start();
     let done = dev.run(&["perf", "produce", "t", "-n", "3", "--size", "2000000"]);
     assert_eq!((done.code, done.out.as_str()), (1, ""), "{done:?}");
-    for words in ["nothing was measured", "raise max.request.size"] {
+    for words in ["nothing was measured", "increase max.request.size"] {
         assert!(done.err.contains(words), "{done:?}");
     }
     let done = dev.run(&["perf", "latency", "t", "-n", "3", "--size", "2000000"]);

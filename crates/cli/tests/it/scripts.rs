@@ -248,7 +248,7 @@ fn a_recovery_without_one_of_its_directories_does_not_end_well() {
     let done = recover();
     let missing = format!("{} could not be opened: see above", disks.second().display());
     assert!(done.code == 1 && done.err.contains(&missing), "{done:?}");
-    assert!(done.out.contains("missing or not mounted?"), "{done:?}");
+    assert!(done.out.contains("missing or not mounted"), "{done:?}");
     assert!(
         done.out.contains("data is now in a clean shutdown state"),
         "{done:?}"

@@ -118,7 +118,7 @@ fn a_secured_cluster_serves_its_admin_refuses_strangers_and_logs_no_password() {
     );
     let early = format(&second, &[]);
     assert!(
-        early.code == 2 && early.err.contains("node 1 makes them"),
+        early.code == 2 && early.err.contains("created when node 1 is formatted"),
         "{early:?}"
     );
     let made = format(
@@ -217,7 +217,7 @@ fn a_node_that_does_not_fit_the_secrets_is_left_as_it_was() {
     elsewhere("b.example.org");
     let before = text(&second);
     for (more, words) in [
-        (&["-t", "other"][..], "not of other"),
+        (&["-t", "other"][..], "not other"),
         (&[][..], "not for b.example.org"),
     ] {
         let refused = format(&second, more);

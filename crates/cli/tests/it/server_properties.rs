@@ -104,7 +104,7 @@ fn a_file_gives_the_same_node_however_it_was_saved() {
 #[test]
 fn fifty_thousand_unknown_keys_are_refused_with_the_limit() {
     let keys: String = (0..50_000).map(|n| format!("unknown.{n}=1\n")).collect();
-    with_file(&keys).assert_refused("config check f", &[], "limit of 2000 settings");
+    with_file(&keys).assert_refused("config check f", &[], "limit of 2000 keys");
 }
 
 #[test]

@@ -31,7 +31,7 @@ fn a_setting_is_made_explained_and_taken_back() {
     );
     let large = dev.run(&["produce", "t", "-v", &"x".repeat(200)]);
     assert!(
-        large.code != 0 && large.err.contains("max.message.bytes is 100"),
+        large.code != 0 && large.err.contains("max.message.bytes (100)"),
         "{large:?}"
     );
     let described = dev.run(&[&["config", "describe"][..], &of_topic].concat()).ok();
@@ -55,11 +55,7 @@ fn a_setting_is_made_explained_and_taken_back() {
         explained.starts_with("max.message.bytes of topic t is 7000\n"),
         "{explained}"
     );
-    for words in [
-        "all brokers, in the cluster's metadata",
-        "1048588",
-        "no restart needed",
-    ] {
+    for words in ["dynamic cluster default", "1048588", "no restart needed"] {
         assert!(explained.contains(words), "{words}: {explained}");
     }
 }
@@ -74,7 +70,7 @@ fn mistakes_are_told_at_once() {
         ),
         (
             &["config", "set", "--broker", "7", "log.retention.ms=1"],
-            "no broker 7",
+            "broker 7 not found",
         ),
         (
             &["config", "set", "--broker", "1", "node.id=7"],

@@ -153,7 +153,7 @@ fn a_streams_group_is_described_moved_and_deleted_by_its_topology() {
     let plan = app.run("group reset-offsets app --to earliest");
     for note in [
         "not reset: app-x-repartition",
-        "keeps its state, in app-x-changelog",
+        "keeps its state in app-x-changelog",
     ] {
         assert!(plan.err.contains(note), "{plan:?}");
     }

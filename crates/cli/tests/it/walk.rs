@@ -200,7 +200,7 @@ fn a_port_in_use_is_told_by_the_flag_that_chose_it() {
     ];
     let done = run(&line, "");
     assert_eq!((done.code, done.err.lines().count()), (1, 1), "{done:?}");
-    let words = format!("port {port} of 127.0.0.1 is in use");
+    let words = format!("port {port} on 127.0.0.1 is in use");
     assert!(
         done.err.contains(&words) && done.err.contains("--port"),
         "{done:?}"

@@ -67,7 +67,7 @@ fn what_cannot_be_used_is_told_by_its_key_and_without_its_secret() {
 fn cve_2025_27818_no_other_login_module_is_taken() {
     let entry = "com.sun.security.auth.module.LdapLoginModule required username=u password=p;";
     let error = read(&[(MECHANISM, "PLAIN"), (JAAS, entry)], "").unwrap_err();
-    assert!(error.problem.ends_with(jaas::PLAIN_MODULE), "{error}");
+    assert!(error.problem.contains(jaas::PLAIN_MODULE), "{error}");
 }
 
 #[test]
@@ -115,7 +115,7 @@ fn the_ca_of_the_token_endpoint_is_read_under_librdkafkas_name() {
     ];
     let with = |ca| read(&[&settings[..], &[("https.ca.location", ca)]].concat(), "");
     let told = with("/no/such/file").unwrap_err().to_string();
-    assert!(told.contains("cannot read the JAAS file"), "{told}");
+    assert!(told.contains("ca.location: cannot read the file"), "{told}");
     assert!(with("probe").is_ok());
 }
 

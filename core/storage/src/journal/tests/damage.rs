@@ -157,7 +157,7 @@ fn without_the_small_file_everything_is_read_and_it_is_missed() {
             Some(content) => world.disk.replace(&note, content).unwrap(),
         }
         assert_eq!(world.bases(), [0, 1, 2, 3, 4]);
-        let what = if content.is_none() { "missing" } else { "damaged" };
+        let what = if content.is_none() { "missing" } else { "corrupt" };
         assert_eq!(world.content().damage(), [format!("gracchus-journal is {what}")]);
         // The files are kept, all of them.
         world

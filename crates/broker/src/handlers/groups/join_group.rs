@@ -18,7 +18,7 @@ use wire::messages::join_group::{
     JoinGroupRequest as Request, JoinGroupResponse as Response, JoinGroupResponseMember,
 };
 
-use super::{MISMATCH, ask, code, own, own_some, text};
+use super::{MISMATCH, ask, code, log_reason, own, own_some, text};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// So much of the client's own name stands in a member's id.
@@ -45,12 +45,7 @@ impl Handler for JoinGroup {
             ));
         };
         let join = to_domain(context, &request, &unique);
-        tracing::debug!(
-            group = &*join.group,
-            member = &*join.member,
-            reason = request.reason.as_deref(),
-            "joins"
-        );
+        log_reason(&join.group, &join.member, "join", request.reason.as_deref());
         let member = request.member_id.clone();
         ask(
             node,

@@ -12,9 +12,12 @@ use wire::messages::leave_group::{
     LeaveGroupRequest as Request, LeaveGroupResponse as Response, MemberResponse,
 };
 
-use super::{MISMATCH, ask, code, own, own_some, text};
+use super::{MISMATCH, ask, code, log_reason, own, own_some, text};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 use crate::handlers::Refusable;
+
+/// An administrator who removes many members gives the same reason for each.
+const REASONS_LOGGED_MAX: usize = 10;
 
 /// The handler.
 pub struct LeaveGroup;
@@ -41,13 +44,12 @@ impl Handler for LeaveGroup {
             });
             members.collect()
         };
-        for leaving in &request.members {
-            let (member, reason) = (&*leaving.member_id, leaving.reason.as_deref());
-            tracing::debug!(
-                group = &*request.group_id,
-                member,
-                reason,
-                "member is leaving the group"
+        for leaving in request.members.iter().take(REASONS_LOGGED_MAX) {
+            log_reason(
+                &request.group_id,
+                &leaving.member_id,
+                "leave",
+                leaving.reason.as_deref(),
             );
         }
         let leave = coordinator::LeaveGroup {

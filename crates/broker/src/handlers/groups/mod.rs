@@ -161,6 +161,21 @@ fn ask_and_go_on<R: Send + 'static>(
 }
 
 /// A text of a request in memory of its own: the request's is a slice of the frame.
+/// Logs why a client joins or leaves (KIP-800). Only the client knows that it exceeded `max.poll.interval.ms`.
+fn log_reason(group: &str, member: &str, request: &str, reason: Option<&str>) {
+    let [group, member, reason] = [group, member, reason.unwrap_or_default()].map(coordinator::abridged);
+    if !reason.is_empty() {
+        tracing::info!(
+            event = "member_reason",
+            group,
+            member,
+            request,
+            reason,
+            "group {group:?}: member {member:?} asks to {request}: {reason:?}"
+        );
+    }
+}
+
 pub(super) fn own(text: &Str) -> Arc<str> {
     Arc::from(&**text)
 }

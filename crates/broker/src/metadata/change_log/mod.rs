@@ -42,7 +42,7 @@ fn log_broker(id: BrokerId, old: Option<&Broker>, new: Option<&Broker>) {
         (true, false) => info!(event = "broker_unfenced", broker, epoch, "broker {id} unfenced"),
         (false, true) if new.in_controlled_shutdown => info!(
             event = "broker_shut_down",
-            broker, epoch, "broker {id} fenced after a controlled shutdown"
+            broker, epoch, "broker {id} fenced in a controlled shutdown"
         ),
         (false, true) => warn!(
             event = "broker_fenced",

@@ -2,7 +2,7 @@
 
 use metadata::image::{LeaderRecovery, Partition};
 use metadata::{Delta, Image};
-use model::{BrokerId, counted};
+use model::{BrokerId, counted, is_internal};
 use tracing::{Level, enabled, event, info, warn};
 
 use super::LINES_MAX;
@@ -73,7 +73,13 @@ pub(super) fn log(before: &Image, now: &Image, delta: &Delta) {
 }
 
 fn changes<'a>(before: &'a Image, now: &'a Image, delta: &'a Delta) -> impl Iterator<Item = Change<'a>> {
-    let topics = delta.topics.iter();
+    // User topics come first, so that the 50 partitions of __consumer_offsets do not take their lines.
+    let topics = [false, true].into_iter().flat_map(move |internal| {
+        delta
+            .topics
+            .iter()
+            .filter(move |(_, it)| is_internal(&it.name) == internal)
+    });
     let kept = topics.filter_map(|(id, it)| Some((it, before.topics.by_id(*id)?, now.topics.by_id(*id)?)));
     let changes = kept.flat_map(|(topic, old, new)| {
         topic.partitions.iter().filter_map(move |index| {

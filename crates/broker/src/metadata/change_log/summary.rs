@@ -110,11 +110,15 @@ impl<'a> Summary<'a> {
         let event = "partitions_summary";
         for (change, lists) in &self.lists {
             for list in lists {
-                let (count, partitions) = (list.count, list.text.as_str());
+                let (count, partition_list) = (list.count, list.text.as_str());
                 let more = counted(count, "more partition");
                 match change.is_alarming() {
-                    true => warn!(event, count, %change, partitions, "{more}: {change}: {partitions}"),
-                    false => info!(event, count, %change, partitions, "{more}: {change}: {partitions}"),
+                    true => {
+                        warn!(event, count, %change, partition_list, "{more}: {change}: {partition_list}")
+                    }
+                    false => {
+                        info!(event, count, %change, partition_list, "{more}: {change}: {partition_list}")
+                    }
                 }
             }
         }

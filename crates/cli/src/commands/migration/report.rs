@@ -41,7 +41,8 @@ pub(super) fn left(step: Step, state: &State, way: &Way) -> Option<String> {
         Step::Voters => {
             let old = listed(seats::old_voters(state, way).iter().map(i32::to_string).collect());
             let coming = seats::next(state, way).map(|_| "add the new controllers".to_owned());
-            old.map(|old| format!("replace the old voters (ids {old})")).or(coming)
+            old.map(|old| format!("replace the old voters (ids {old})"))
+                .or(coming)
         }
         Step::Retire => {
             // A controller that is gone cannot be unregistered before 4.4, and is in nobody's way.

@@ -260,7 +260,9 @@ pub(super) async fn retire(run: &Run) -> anyhow::Result<()> {
             ));
             run.say(&format!("then stop the old nodes (ids {ids})"));
         }
-        patience.wait_for_people(&format!("the old nodes to stop (ids {ids})")).await?;
+        patience
+            .wait_for_people(&format!("the old nodes to stop (ids {ids})"))
+            .await?;
     }
 }
 

@@ -91,11 +91,14 @@ fn a_mistake_is_told_with_its_place() {
 fn no_expression_takes_much_stack_time_or_memory() {
     let doubled = |first: &str| format!("[{first}]{}.size() > 0", ".map(a, a + a + a + a)".repeat(25));
     for (expression, wanted) in [
-        (format!("{}1{}", "(".repeat(1000), ")".repeat(1000)), "nested"),
-        ("[')))',".repeat(200), "nested"),
+        (
+            format!("{}1{}", "(".repeat(1000), ")".repeat(1000)),
+            "nesting exceeds",
+        ),
+        ("[')))',".repeat(200), "nesting exceeds"),
         (format!("r'\\'+{}", "(".repeat(2000)), "brackets"),
         (format!("r'\\'+{}", "(".repeat(127)), "line 1"),
-        (format!("{}true", "!".repeat(2000)), "nested"),
+        (format!("{}true", "!".repeat(2000)), "nesting exceeds"),
         (format!("{}1", "true?1:".repeat(120)), "line 1"),
         (format!("1{}", "+1".repeat(1000)), "line 1"),
         (format!("value{}", ".a".repeat(1000)), "line 1"),

@@ -228,7 +228,7 @@ async fn results_and_whatever_the_engine_does_are_bounded() {
     for (script, status, words) in [
         ("say({'error': 'no such column'})", 400, "no such column"),
         ("os.kill(os.getpid(), 9)", 500, "memory"),
-        ("print('{\"rows\": [', end=''); sys.exit()", 500, "died"),
+        ("print('{\"rows\": [', end=''); sys.exit()", 500, "exited"),
         ("while True: sys.stdout.write('x' * 65536)", 400, "too large"),
         ("print('[' * 100000)", 502, "version"),
         ("ask({'next': 3})", 502, "version"),
@@ -251,7 +251,7 @@ async fn an_engine_is_ended_when_it_is_late_or_not_wanted_and_few_run_at_once() 
         scene.query(sleeper).await.unwrap(),
         scene.query(sleeper).await.unwrap(),
     );
-    scene.run("").await.assert_refused(429, "2 queries");
+    scene.run("").await.assert_refused(429, "2 concurrent queries");
     let id = next_rows(&mut first).await.replace(['[', ']'], "");
     let lives = || {
         let status = Command::new("sh")

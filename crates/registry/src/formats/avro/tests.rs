@@ -181,7 +181,7 @@ fn types_that_double_or_never_end_are_done_with_quickly() {
         assert_eq!(ints.cannot_read(&longs).len(), 50);
 
         assert_refused(Avro, &format!("{} => too large", union(60, "int", " = {}")));
-        assert_refused(Avro, &spelled("R('R' fields [F('a': 'R' = {})]) => endless"));
+        assert_refused(Avro, &spelled("R('R' fields [F('a': 'R' = {})]) => recursive"));
 
         let chain = union(2000, "int", "");
         let deep = Parsed::new(&resolved(Avro, "'R1999'", &[("chain", &chain)]));
