@@ -237,7 +237,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
         />
         <Headers headers={draft.headers} original={original} onChange={(headers) => set({ headers })} />
         <div className="row fields">
-          <TextField label="Topic" required value={target} onChange={(topic) => (setTarget(topic), set(anew))} />
+          <TextField label="Topic" required value={target} onChange={(topic) => (setTarget(topic), set(unpinned))} />
           <TextField
             label="Partition"
             type="number"

@@ -66,11 +66,8 @@ pub(super) async fn plan(client: &Client, owner: &Owner, values: &Values) -> Pla
         owner: owner.clone(),
         settings,
     };
-    let mut plan = Plan::new(
-        format!("Update configuration of {resource}"),
-        String::new(),
-        change,
-    );
+    let title = format!("Update configuration of {resource}");
+    let mut plan = Plan::new(title, String::new(), change);
     let (mut set, mut unset) = (Line::new("config set"), Line::new("config unset"));
     for (name, value) in values {
         let entry = known.iter().find(|it| it.name == *name);
