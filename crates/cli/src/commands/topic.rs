@@ -144,7 +144,11 @@ async fn create_command(args: CreateArgs) -> anyhow::Result<()> {
         Ok(()) if args.dry_run => format!("topic {} could be created", args.name),
         Ok(()) => format!("created topic {}", args.name),
         Err(error) if args.if_not_exists && error.code() == Some(ErrorCode::TopicAlreadyExists) => {
-            format!("topic {} exists already", args.name)
+            // Programs compare `result`, which keeps its released text.
+            let result = format!("topic {} exists already", args.name);
+            let sentence = format!("topic {} already exists", args.name);
+            let json = json!({ "topic": args.name, "result": result });
+            return output::done(args.cluster.output, &sentence, &json);
         }
         Err(error) => return Err(every_mistake(&topic, error)),
     };

@@ -130,6 +130,8 @@ fn what_cannot_be_done_is_one_line_a_hint_and_an_exit_code() {
             .ok()
             .contains("already exists")
     );
+    let json = dev.run(&["topic", "create", "a", "--if-not-exists", "-o", "json"]);
+    assert!(json.ok().contains("\"topic a exists already\""));
 }
 
 #[test]
