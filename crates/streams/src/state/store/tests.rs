@@ -1,6 +1,6 @@
 //! Both engines under a store, against a map.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use proptest::prelude::*;
 
@@ -130,14 +130,33 @@ fn a_disk_keeps_what_was_committed_with_its_checkpoint_and_nothing_else() {
     }
 }
 
-/// What fjall removes meanwhile is not needed.
+/// Every path below `dir` with its content, or `None` for a directory. Parents come first.
+fn contents(dir: &Path) -> BTreeMap<PathBuf, Option<Vec<u8>>> {
+    let mut all = BTreeMap::new();
+    for entry in std::fs::read_dir(dir).into_iter().flatten().flatten() {
+        let path = entry.path();
+        if path.is_dir() {
+            all.extend(contents(&path));
+            all.insert(path, None);
+        } else if let Ok(content) = std::fs::read(&path) {
+            all.insert(path, Some(content));
+        }
+    }
+    all
+}
+
+/// Copies a directory as it was at one instant, as a crash leaves it. fjall compacts in the background, so a single
+/// pass can find a version without its tables; two equal passes cannot.
 fn copy(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).unwrap();
-    for entry in std::fs::read_dir(from).into_iter().flatten().flatten() {
-        let (from, to) = (entry.path(), to.join(entry.file_name()));
-        match from.is_dir() {
-            true => copy(&from, &to),
-            false => drop(std::fs::copy(from, to)),
+    let (mut before, mut now) = (contents(from), contents(from));
+    while before != now {
+        (before, now) = (now, contents(from));
+    }
+    for (path, content) in now {
+        let path = to.join(path.strip_prefix(from).unwrap());
+        match content {
+            Some(content) => std::fs::write(path, content).unwrap(),
+            None => std::fs::create_dir(path).unwrap(),
         }
     }
 }
