@@ -6,12 +6,11 @@
 //! others lead first what this node led; nothing new is accepted; what waits is answered; the coordinators, the
 //! controller and the replicas end, and the mark of a clean stop is written last (rule 93).
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use metadata::{Delta, Image};
 use model::{BrokerEpoch, Uuid};
-use rustix::io::Errno;
 use scopeguard::{ScopeGuard, guard};
 use storage::{Disk, RealDisk};
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
@@ -20,105 +19,39 @@ use wire::messages::broker_registration::BrokerRegistrationRequest;
 use crate::after_recovery;
 use crate::audit::Audit;
 use crate::balancing::Balancing;
-use crate::cluster::{
-    CannotJoin, Creations, Lifecycle, QUESTION, ask_controller, load_in_time, register, register_controller,
-    wait_for_quorum,
-};
+use crate::cluster::{ClusterClient, Creations};
 use crate::config::{ConfigErrors, Endpoint, ListenerUse, NodeConfig};
-use crate::controller::{
-    ControllerThread, FirstStartError, OpenController, OpenControllerError, format_if_new,
+use crate::controller::{ControllerThread, OpenController};
+use crate::coordinators::{
+    Groups, MarkerChannel, NodeCatalog, ShareErrands, ShareStates, Transactions, carry_out_all,
 };
-use crate::coordinators::{Groups, NodeCatalog, ShareErrands, ShareStates, Transactions, carry_out_all};
 use crate::descriptors::Descriptors;
-use crate::dispatch::{Api, BrokerParts, ListenerInfo, Node};
+use crate::dispatch::{Api, BrokerParts, Node};
 use crate::followers::Followers;
+use crate::format::format_if_new;
 use crate::halt::Halt;
 use crate::handlers::APIS;
-use crate::handlers::cluster::allocate_producer_ids::AllocateProducerIds;
-use crate::handlers::cluster::alter_partition::AlterPartition;
 use crate::inside::Inside;
-use crate::logins::{Logins, Offers};
+use crate::lifecycle::{Lifecycle, QUESTION, load_in_time, register, register_controller, wait_for_quorum};
+use crate::logins::{Logins, Offers, ScramAccounts, TokenIndex};
 use crate::metadata::{Listeners, registration};
 use crate::metrics::Metrics;
-use crate::network::{self, BindError, Bound, NetworkServer, Serves};
+use crate::network::{self, BindError, Bound, NetworkServer, ServerParts, Serves};
 use crate::peers::Peers;
 use crate::probes::{Probes, Progress, Step};
 use crate::quotas::Quotas;
-use crate::replicas::{AskController, OpenReplicas, ProducerIds, Repairs, Replicas, ReplicasError};
+use crate::replicas::{AskController, DiskMonitor, OpenReplicas, ProducerIds, Repairs, Replicas};
+use crate::request::ListenerInfo;
 use crate::running::Running;
 use crate::secured::Secured;
+use crate::service::ApiService;
 use crate::share_partitions::SharePartitions;
-use crate::storage_dirs::{OpenedDir, OpenedDirs, StorageDirsError, open_log_dirs, random_uuid};
+use crate::start_error::StartError;
+use crate::storage_dirs::{OpenedDir, OpenedDirs, open_log_dirs, random_uuid};
 use crate::telemetry::Telemetry;
 
 /// How long a stop waits for requests that were started.
 const DRAIN_PATIENCE: Duration = Duration::from_secs(5);
-
-/// Why a node does not start, or does not go on. Each is one line that says what to do.
-#[derive(Debug, thiserror::Error)]
-pub enum StartError {
-    /// A listener cannot be opened.
-    #[error(transparent)]
-    Bind(#[from] BindError),
-    /// A keystore or a truststore cannot be used.
-    #[error(transparent)]
-    Stores(ConfigErrors),
-    /// A log directory is missing, foreign, locked or unwritable.
-    #[error(transparent)]
-    Directories(#[from] StorageDirsError),
-    /// A new node of a cluster in ZooKeeper cannot make its directories.
-    #[error(transparent)]
-    FirstStart(#[from] FirstStartError),
-    /// The metadata log cannot be used.
-    #[error(transparent)]
-    Controller(#[from] OpenControllerError),
-    /// A partition's log cannot be used.
-    #[error(transparent)]
-    Replicas(#[from] ReplicasError),
-    /// A mechanism of SASL cannot be offered.
-    #[error("{0}")]
-    Sasl(String),
-    /// The controller refuses this broker.
-    #[error(transparent)]
-    Join(#[from] CannotJoin),
-    /// The audit log cannot be written.
-    #[error("cannot open audit.log.file: {0}; create its directory or configure another path")]
-    Audit(std::io::Error),
-    /// The system gives no random numbers.
-    #[error("cannot get random numbers from the operating system: {0}")]
-    Entropy(#[from] getrandom::Error),
-    /// The system gives no thread, timer or the like.
-    #[error("{}", lacking(.0))]
-    System(std::io::Error),
-    /// A signal came before the node served.
-    #[error("startup interrupted by a signal")]
-    Interrupted {
-        /// Its number.
-        signal: u8,
-    },
-    /// Going on would have done harm.
-    #[error("halted: {0}")]
-    Halted(String),
-}
-
-/// No source: its text is in this line already.
-impl From<std::io::Error> for StartError {
-    fn from(error: std::io::Error) -> StartError {
-        StartError::System(error)
-    }
-}
-
-fn lacking(error: &std::io::Error) -> String {
-    let remedy = match Errno::from_io_error(error) {
-        Some(Errno::MFILE | Errno::NFILE) => "; raise the open file limit (ulimit -n)",
-        Some(Errno::AGAIN) => {
-            "; raise the thread limit (ulimit -u), or lower num.network.threads and num.io.threads"
-        }
-        Some(Errno::NOMEM) => "; free some memory",
-        _ => "",
-    };
-    format!("cannot allocate system resources: {error}{remedy}")
-}
 
 /// A running node.
 pub struct Broker {
@@ -164,7 +97,7 @@ impl Broker {
         // The quorum needs to be heard before this node can know its cluster.
         let serve = |bound: Vec<Bound>, serves| match bound.is_empty() {
             true => Ok(None),
-            false => NetworkServer::start(bound, apis, node.clone(), serves).map(Some),
+            false => start_network(&node, bound, apis, serves).map(Some),
         };
         let mut cluster_network = None;
         let started = (|| {
@@ -407,7 +340,7 @@ impl Opened {
         let served = bound.iter().map(|bound| bound.info.name.as_str());
         let offers = Offers::open(&config.sasl, served).map_err(StartError::Sasl)?;
         let dirs = open_dirs(&disk, &config)?;
-        let audit = Audit::start(config.audit.as_ref()).map_err(StartError::Audit)?;
+        let audit = Arc::new(Audit::start(config.audit.as_ref()).map_err(StartError::Audit)?);
         let metrics = Arc::<Metrics>::default();
         let controllers = with_ports(&config.advertised_controllers, bound);
         let advertised = with_ports(&config.advertised, bound);
@@ -423,17 +356,30 @@ impl Opened {
             metrics: metrics.clone(),
         }
         .start()?;
-        let node = Arc::new(Node {
+        let accounts = ScramAccounts::new(
+            config.clone(),
+            controller.metadata.clone(),
+            controller.early_users.clone(),
+            controller.member.me.key.directory_id,
+        );
+        let logins = Logins::new(&config.sasl, offers, accounts, metrics.clone(), audit.clone());
+        let node = Arc::new_cyclic(|node: &Weak<Node>| Node {
             cluster_id: dirs.cluster_id.clone(),
             metadata: controller.metadata.clone(),
             controller: controller.controller.clone(),
             member: controller.member.clone(),
+            cluster: Arc::new(ClusterClient::new(
+                config.clone(),
+                &controller,
+                peers.clone(),
+                node.clone(),
+            )),
             peers,
-            logins: Arc::new(Logins::new(&config.sasl, offers, controller.early_users.clone())),
+            logins: Arc::new(logins),
             secured,
             creations: Creations::default(),
-            audit: Arc::new(audit),
-            token_index: crate::handlers::users::TokenIndex::default(),
+            audit,
+            token_index: TokenIndex::default(),
             quotas: Quotas::new(&config.quotas),
             telemetry: Telemetry::new(&config),
             metrics,
@@ -500,10 +446,11 @@ impl Opened {
             metrics: node.metrics.clone(),
         })?;
         replicas.log_start(&self.dirs.log_dirs, begun.elapsed());
-        let (config, catalog, halt) = (&node.config, NodeCatalog::of(&node), &node.halt);
+        let (config, halt) = (&node.config, &node.halt);
+        let catalog = NodeCatalog::new(node.metadata.clone(), node.running.clone());
         // Until these are in the node, `Parts::abandon` does not find them.
         let replicas = guard(replicas, |it| it.abandon());
-        let (share_errands, errands_thread) = ShareErrands::new()?;
+        let (share_errands, errands_thread) = ShareErrands::new(node.cluster.clone())?;
         let due = share_errands.due.clone();
         let groups = Groups::of_replicas(config, replicas.clone(), catalog.clone(), due, halt)?;
         let groups = guard(groups, |it| it.stop());
@@ -520,7 +467,12 @@ impl Opened {
             halt.clone(),
         );
         node.running.attach(&replicas);
-        let (share_partitions, arrivals) = SharePartitions::new(node.config.share_partitions.max_sessions);
+        let (share_partitions, arrivals) = SharePartitions::new(
+            node.running.clone(),
+            node.cluster.clone(),
+            replicas.clone(),
+            share_errands.clone(),
+        );
         let parts = BrokerParts {
             share_partitions,
             producer_ids: producer_ids(&node, epoch),
@@ -534,9 +486,14 @@ impl Opened {
         let listeners = listeners(&node.running, &parts);
         // Nobody else sets it.
         let _ = node.broker.set(parts);
-        carry_out_all(&node, endings)?;
-        errands_thread.start(&node)?;
-        SharePartitions::start(&node, arrivals)?;
+        carry_out_all(marker_channel(&node), endings, halt)?;
+        errands_thread.start(
+            node.groups().clone(),
+            node.share_states(),
+            node.replicas().clone(),
+            halt,
+        )?;
+        node.share_partitions().start(arrivals, halt)?;
         // The thread that acts ends after this one at the earliest.
         let _ = self.parts.controller.loader.install(listeners).blocking_recv();
         self.parts.lifecycle = Some(Lifecycle::start(&node, epoch, registration, me)?);
@@ -549,10 +506,18 @@ impl Opened {
 
     /// Has the log directories scrubbed, watched for hangs, and brought back when they fail.
     fn watch_disks(&self) -> std::io::Result<()> {
-        let (replicas, disk) = (self.node.replicas(), self.dirs.metadata_dir.log_dir.disk());
-        replicas.start_scrubbing(&self.node)?;
-        replicas.start_watchdog(&self.node, &self.dirs.metadata_dir.log_dir)?;
-        replicas.start_keepers(&self.node, &self.parts.controller.loader, disk)
+        let node = &self.node;
+        let monitor = DiskMonitor {
+            config: node.config.clone(),
+            running: node.running.clone(),
+            cluster_id: node.cluster_id.clone(),
+            metadata: node.metadata.clone(),
+            peers: node.peers.clone(),
+            halt: node.halt.clone(),
+            withdrawn: node.withdrawn.clone(),
+            replicas: node.replicas().clone(),
+        };
+        monitor.start(&self.parts.controller.loader, &self.dirs.metadata_dir.log_dir)
     }
 
     /// Registers with what the disks have kept.
@@ -589,6 +554,33 @@ impl Opened {
         self.dirs.note_broker_epoch(epoch)?;
         self.parts.broker_epoch = epoch;
         Ok((epoch, request))
+    }
+}
+
+fn start_network(
+    node: &Arc<Node>,
+    bound: Vec<Bound>,
+    apis: &'static [Api],
+    serves: Serves,
+) -> std::io::Result<NetworkServer> {
+    let service = ApiService::new(node.clone(), apis, serves.listeners());
+    let parts = ServerParts {
+        config: &node.config,
+        running: &node.running,
+        metrics: &node.metrics,
+        secured: &node.secured,
+        withdrawn: &node.withdrawn,
+    };
+    NetworkServer::start(bound, Arc::new(service), parts, serves)
+}
+
+fn marker_channel(node: &Node) -> MarkerChannel {
+    MarkerChannel {
+        cluster: node.cluster.clone(),
+        metrics: node.metrics.clone(),
+        replicas: node.replicas().clone(),
+        groups: node.groups().clone(),
+        transactions: node.transactions().clone(),
     }
 }
 
@@ -662,7 +654,7 @@ fn ask_for_in_sync_sets(node: &Arc<Node>) -> AskController {
         };
         let peers = node.peers.clone();
         peers.run(async move {
-            let answer = ask_controller::<AlterPartition>(&node, QUESTION, |_| request).await;
+            let answer = node.cluster.ask_controller(QUESTION, |_| request).await;
             answered(answer.ok());
         });
     })
@@ -680,7 +672,7 @@ fn producer_ids(node: &Arc<Node>, epoch: BrokerEpoch) -> Arc<ProducerIds> {
                 broker_id: node.config.node_id.0,
                 broker_epoch: epoch.0,
             };
-            let answer = ask_controller::<AllocateProducerIds>(&node, QUESTION, |_| request).await;
+            let answer = node.cluster.ask_controller(QUESTION, |_| request).await;
             let block = answer.ok().filter(|answer| answer.error_code == 0);
             came(block.map(|block| {
                 let first = block.producer_id_start;
@@ -720,13 +712,11 @@ fn with_ports(endpoints: &[Endpoint], bound: &[Bound]) -> Vec<Endpoint> {
 
 #[cfg(test)]
 mod tests {
-    use std::error::Error;
-
     use controller::{CreateTopic, Mode, create_topics};
     use model::{BrokerId, Uuid};
 
     use super::*;
-    use crate::dispatch::now_ms;
+    use crate::clock::now_ms;
     use crate::format::{FormatOptions, format};
 
     /// A node with two log directories, formatted; the second path is the one without the metadata log.
@@ -827,20 +817,5 @@ mod tests {
         }
         assert_eq!(spread(&node.node, "after"), (1, 8));
         node.stop_all();
-    }
-
-    #[test]
-    fn what_the_system_does_not_give_is_told_once_with_its_remedy() {
-        let error = StartError::from(std::io::Error::from(Errno::MFILE));
-        let text = error.to_string();
-        assert!(
-            text.ends_with("; raise the open file limit (ulimit -n)"),
-            "{text}"
-        );
-        assert!(text.contains("Too many open files"), "{text}");
-        // Who prints the sources too does not print it twice.
-        assert!(error.source().is_none());
-        let text = StartError::from(std::io::Error::from(Errno::AGAIN)).to_string();
-        assert!(text.contains("ulimit -u"), "{text}");
     }
 }

@@ -19,17 +19,20 @@ use crate::config::{NodeConfig, Roles};
 use crate::storage_dirs::{StorageDirsError, is_formatted, open_dir, paths, random_uuid, remedy};
 
 mod container;
-mod recipe;
+pub(crate) mod credential;
 mod scram;
 mod secrets;
 mod secure;
 mod secure_settings;
 mod voters;
+mod zookeeper;
 
 use secrets::failed;
 
-pub use recipe::Recipe;
+pub use crate::recipe::Recipe;
 pub use secure::{ADMIN, Secured, Securing, secure};
+pub use zookeeper::FirstStartError;
+pub(crate) use zookeeper::format_if_new;
 
 /// What to do about directories that are formatted already.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

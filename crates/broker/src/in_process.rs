@@ -11,15 +11,18 @@ use bytes::Bytes;
 use storage::Disk;
 use wire::Segment;
 
-use crate::broker::{Parts, StartError, start_parts};
+use crate::broker::{Parts, start_parts};
 use crate::config::{ListenerUse, NodeConfig};
-use crate::dispatch::{ApiTable, ConnectionInfo, ListenerInfo, Outcome, Pending, Proof, parse};
 use crate::handlers::APIS;
+use crate::network::Service as _;
+use crate::request::{ConnectionInfo, ListenerInfo, Outcome, Pending, Proof};
+use crate::service::ApiService;
+use crate::start_error::StartError;
 
 /// The node, with one connection that never ends.
 pub struct InProcess {
     parts: Parts,
-    apis: ApiTable,
+    service: ApiService,
     connection: Arc<ConnectionInfo>,
 }
 
@@ -33,9 +36,10 @@ impl InProcess {
             protocol: security::SecurityProtocol::Plaintext,
             address,
         };
+        let parts = start_parts(disk, Arc::new(config), &[])?;
         Ok(InProcess {
-            parts: start_parts(disk, Arc::new(config), &[])?,
-            apis: ApiTable::new(APIS, ListenerUse::Broker),
+            service: ApiService::new(parts.node.clone(), APIS, ListenerUse::Broker),
+            parts,
             connection: Arc::new(ConnectionInfo {
                 proof: Proof::ThisNode,
                 ..ConnectionInfo::new(1, address, Arc::new(listener))
@@ -45,8 +49,8 @@ impl InProcess {
 
     /// Serves a frame, its length field not included, until it is answered or has to wait.
     pub fn serve(&self, frame: Bytes) -> Served {
-        let outcome = match parse(&self.apis, self.parts.node.config.network.versions, frame) {
-            Ok(request) => request.run(&self.parts.node, &self.connection),
+        let outcome = match self.service.parse(frame) {
+            Ok(request) => self.service.run(request, &self.connection),
             Err(outcome) => outcome,
         };
         Served::of(outcome)

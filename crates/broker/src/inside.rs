@@ -8,9 +8,10 @@ use std::sync::{Arc, Weak};
 use transport::tls::rustls::ServerConfig;
 
 use crate::config::{NodeConfig, Properties};
-use crate::dispatch::{ListenerInfo, Node};
-use crate::metrics::Hour;
+use crate::dispatch::Node;
+use crate::exporter::Hour;
 use crate::replicas::{AskRegistry, DirFacts, Repairs};
+use crate::request::ListenerInfo;
 use crate::secured::web::{Https, of_this_node};
 
 /// The TLS of the next connection.

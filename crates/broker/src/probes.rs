@@ -6,7 +6,7 @@
 use std::collections::VecDeque;
 use std::convert::Infallible;
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
@@ -26,10 +26,12 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::cluster::RestartQuery;
 use crate::config::CollectorConfig;
 use crate::dispatch::Node;
-use crate::metrics;
+use crate::exporter;
+use crate::lifecycle::RestartQuery;
+use crate::metrics::{self, page};
+use crate::replicas::Opening;
 
 /// Probes that are answered at one time.
 const CONNECTIONS: usize = 64;
@@ -40,13 +42,6 @@ const REACHABLE: Duration = Duration::from_millis(300);
 
 /// The pause before it is asked anew whether a node may be restarted.
 const ASK_AGAIN: Duration = Duration::from_secs(1);
-
-/// How many of the logs that a start found are open.
-#[derive(Debug, Default)]
-pub(crate) struct Opening {
-    pub(crate) found: AtomicUsize,
-    pub(crate) opened: AtomicUsize,
-}
 
 /// How far a node is. Steps only go on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -350,7 +345,7 @@ async fn look_now_and_then(progress: Arc<Progress>) {
 async fn push_metrics(collector: CollectorConfig, progress: Arc<Progress>) {
     loop {
         if let Some(node) = progress.node.get() {
-            return metrics::push(collector, node.clone()).await;
+            return exporter::push(collector, node.clone()).await;
         }
         tokio::time::sleep(REACHABLE).await;
     }
@@ -401,21 +396,17 @@ async fn can_restart(progress: &Progress, asked: Option<RestartQuery>) -> (Statu
 
 async fn metrics(progress: &Progress, pages: &Handle) -> Response<Full<Bytes>> {
     let Some(node) = progress.node.get().and_then(Weak::upgrade) else {
-        return response(StatusCode::OK, metrics::CONTENT_TYPE, String::new());
+        return response(StatusCode::OK, page::CONTENT_TYPE, String::new());
     };
     // A page may be large: one at a time, also where who asked for it has left.
     let turn = progress.page.clone().lock_owned().await;
     let page = pages.spawn(async move {
         let _turn = turn;
-        metrics::page(&node).await
+        exporter::page(&node).await
     });
     match page.await {
-        Ok(page) => response(StatusCode::OK, metrics::CONTENT_TYPE, page),
-        Err(_) => response(
-            StatusCode::SERVICE_UNAVAILABLE,
-            metrics::CONTENT_TYPE,
-            String::new(),
-        ),
+        Ok(page) => response(StatusCode::OK, page::CONTENT_TYPE, page),
+        Err(_) => response(StatusCode::SERVICE_UNAVAILABLE, page::CONTENT_TYPE, String::new()),
     }
 }
 
@@ -437,8 +428,8 @@ mod tests {
 
     use super::*;
     use crate::broker::Broker;
+    use crate::clock::now_ms;
     use crate::config::NodeConfig;
-    use crate::dispatch::now_ms;
     use crate::format::{FormatOptions, InitialControllers, format};
 
     /// The status and the text of an answer; nothing where nobody listens.

@@ -7,8 +7,9 @@ use tokio::runtime::Builder;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
-use crate::broker::{Broker, StartError};
+use crate::broker::Broker;
 use crate::config::NodeConfig;
+use crate::start_error::StartError;
 
 /// How a node ended that had started.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,6 +1,8 @@
 //! The log directories at the start of a node: locked, known to be this node's, and how they were left (rules 93, 103,
 //! 104).
 
+use crate::config::Durability;
+use metadata::image::ConfigKind;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -11,8 +13,7 @@ use model::{BrokerEpoch, BrokerId, Uuid};
 use storage::{DirLives, Disk, LastShutdown, LogDir, MetaProperties, OpenError, Shutdown};
 
 use crate::config::NodeConfig;
-use crate::format::Recipe;
-use crate::metadata::registration::{self, Kept};
+use crate::recipe::Recipe;
 
 const META_PROPERTIES: &str = "meta.properties";
 /// Has the id of a directory as long as `meta.properties` must not: Apache Kafka before 3.6 does not start where those files
@@ -109,7 +110,7 @@ impl OpenedDirs {
             doubtful: match self.log_dirs.iter().all(is_clean) {
                 true => Vec::new(),
                 false => {
-                    let by_setting = registration::doubtful_after_crash(config, image);
+                    let by_setting = doubtful_after_crash(config, image);
                     by_setting.into_iter().chain(counted_early).collect()
                 }
             },
@@ -449,13 +450,45 @@ pub(crate) fn random_uuid() -> Result<Uuid, getrandom::Error> {
     }
 }
 
+/// What a broker says of what it had before this start.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Kept {
+    /// The registration since which all logs but the doubtful ones have everything that ever counted.
+    pub(crate) since: Option<BrokerEpoch>,
+    /// Logs that may lack something.
+    pub(crate) doubtful: Vec<(Uuid, i32)>,
+}
+
+/// The logs of this node that may lack something after an end that was not in order: all that counted was on stable
+/// storage, but for topics that are acknowledged from the page cache.
+pub(crate) fn doubtful_after_crash(config: &NodeConfig, image: &Image) -> Vec<(Uuid, i32)> {
+    let id = config.node_id;
+    let of_cluster = image.configs.of(ConfigKind::BROKER, "").get("log.durability");
+    let is_durable = |topic: &str| {
+        let set = image.configs.topic(topic).get("durability").or(of_cluster);
+        set.map_or(config.logs.durability == Durability::Fsync, |value| {
+            &**value == "fsync"
+        })
+    };
+    let in_doubt = image.topics.iter().filter(|topic| !is_durable(&topic.name));
+    in_doubt
+        .flat_map(|topic| {
+            let held = topic
+                .partitions
+                .iter()
+                .filter(|(_, partition)| partition.replicas.contains(&id));
+            held.map(|(index, _)| (topic.id, *index)).collect::<Vec<_>>()
+        })
+        .collect()
+}
+
 #[cfg(test)]
 mod tests {
     use metadata::Delta;
     use storage::SimDisk;
 
     use super::*;
-    use crate::dispatch::now_ms;
+    use crate::clock::now_ms;
     use crate::format::{FormatOptions, format};
 
     #[test]

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::dispatch::ConnectionInfo;
+use crate::request::ConnectionInfo;
 
 /// The characters of a text that are written; an ellipsis stands for the rest.
 const TEXT_MAX: usize = 1024;

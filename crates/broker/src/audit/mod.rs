@@ -18,10 +18,11 @@ use model::acl::{Operation, ResourceType};
 use parking_lot::Mutex;
 use wire::ApiKey;
 
+use crate::clock::steady_ms;
 use crate::config::AuditConfig;
-use crate::dispatch::{ConnectionInfo, steady_ms};
+use crate::log_limit::LogLimit;
 use crate::metrics::Metrics;
-use crate::network::LogLimit;
+use crate::request::ConnectionInfo;
 use file::AuditFile;
 use line::Line;
 use ration::Rations;
@@ -260,7 +261,7 @@ fn write(mut file: AuditFile, lines: &Receiver<Option<String>>, counts: &Counts)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::dispatch::RequestContext;
+    use crate::request::RequestContext;
 
     #[test]
     fn refusals_that_find_no_room_are_counted_and_crowd_out_no_change() {

@@ -4,7 +4,8 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::atomic::{AtomicI64, Ordering};
 
-use crate::dispatch::{ANONYMOUS, ConnectionInfo};
+use crate::config::ANONYMOUS;
+use crate::request::ConnectionInfo;
 
 /// Some fifteen lines a second: three days for the files that are kept by default.
 const BYTES_PER_MS: usize = 4;

@@ -21,12 +21,7 @@ use wire::messages::incremental_alter_configs::{
 };
 
 use super::looking::of_cluster;
-use crate::cluster::{ask_broker, ask_controller};
 use crate::dispatch::Node;
-use crate::handlers::cluster::alter_partition_reassignments::AlterPartitionReassignments;
-use crate::handlers::cluster::elect_leaders::ElectLeaders;
-use crate::handlers::configs::incremental_alter_configs::IncrementalAlterConfigs;
-use crate::handlers::topics::alter_replica_log_dirs::AlterReplicaLogDirs;
 use crate::peers::Lane;
 
 /// For how long an answer is waited for, and then the metadata that shows it.
@@ -123,7 +118,7 @@ async fn reassign(
         topics,
         ..AlterPartitionReassignmentsRequest::default()
     };
-    let answer = ask_controller::<AlterPartitionReassignments>(node, PATIENCE, build).await;
+    let answer = node.cluster.ask_controller(PATIENCE, build).await;
     let answer = answer.map_err(|error| error.to_string())?;
     check(answer.error_code, answer.error_message.as_deref())?;
     for topic in &answer.responses {
@@ -155,7 +150,7 @@ async fn elect(node: &Arc<Node>, steps: &[Step], refused: &mut Refused) -> Resul
         topic_partitions: Some(topics.collect()),
         ..ElectLeadersRequest::default()
     };
-    let answer = ask_controller::<ElectLeaders>(node, PATIENCE, move |_| request).await;
+    let answer = node.cluster.ask_controller(PATIENCE, move |_| request).await;
     let answer = answer.map_err(|error| error.to_string())?;
     check(answer.error_code, None)?;
     for topic in &answer.replica_election_results {
@@ -178,7 +173,9 @@ async fn shift(node: &Arc<Node>, broker: BrokerId, path: &str, name: &TopicParti
             }],
         }],
     };
-    let answer = ask_broker::<AlterReplicaLogDirs>(node, broker, Lane::Balancing, PATIENCE, move |_| request);
+    let answer = node
+        .cluster
+        .ask_broker(broker, Lane::Balancing, PATIENCE, move |_| request);
     let answer = answer.await.map_err(|error| error.to_string())?;
     for result in answer.results.iter().flat_map(|topic| &topic.partitions) {
         check(result.error_code, None)?;
@@ -202,7 +199,7 @@ pub(super) async fn set_for_cluster(node: &Arc<Node>, name: &str, value: &str) -
         }],
         validate_only: false,
     };
-    let answer = ask_controller::<IncrementalAlterConfigs>(node, PATIENCE, move |_| request).await;
+    let answer = node.cluster.ask_controller(PATIENCE, move |_| request).await;
     let answer = answer.map_err(|error| error.to_string())?;
     for result in &answer.responses {
         check(result.error_code, result.error_message.as_deref())?;

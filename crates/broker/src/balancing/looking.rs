@@ -13,9 +13,7 @@ use wire::messages::describe_log_dirs::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
 };
 
-use crate::cluster::ask_broker;
 use crate::dispatch::Node;
-use crate::handlers::topics::describe_log_dirs::DescribeLogDirs;
 use crate::peers::Lane;
 
 /// For how long one broker is waited for.
@@ -95,7 +93,11 @@ async fn ask_all(
     let cluster = node.metadata.image().cluster.clone();
     let mut answers = Vec::new();
     for broker in cluster.brokers().filter(|broker| broker.is_active()) {
-        match ask_broker::<DescribeLogDirs>(node, broker.id, Lane::Balancing, PATIENCE, build).await {
+        match node
+            .cluster
+            .ask_broker(broker.id, Lane::Balancing, PATIENCE, build)
+            .await
+        {
             Ok(answer) if answer.error_code == 0 => answers.push((broker.id, answer)),
             Ok(answer) => tracing::debug!(
                 "DescribeLogDirs request to broker {} failed: error code {}",

@@ -1,22 +1,23 @@
 //! Topics that nobody made, but somebody asks for: clients for their own (`auto.create.topics.enable`), coordinators for
 //! the internal ones. The active controller makes them, wherever it is: a client's by that client's rights and on its quota, a
 //! coordinator's by this node's.
+//!
+//! Kafka: `AutoTopicCreationManager`.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use model::{CONSUMER_OFFSETS, ErrorCode, SHARE_GROUP_STATE, TRANSACTION_STATE};
 use tokio::time::timeout;
+use wire::ApiKey;
 use wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse,
 };
 
-use super::ask::{Unanswered, ask_controller, controller_address};
-use super::forward::forward_rest;
+use super::ask::{ClusterClient, Unanswered};
 use crate::config::NodeConfig;
-use crate::dispatch::{Handler as _, Node, RequestContext};
-use crate::handlers::topics::create_topics::CreateTopics;
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
+use crate::request::RequestContext;
 
 /// Any client can ask for topics that cannot be made, thousands in one request.
 static REFUSALS: LogLimit = LogLimit::new();
@@ -28,28 +29,28 @@ const ACTED_ON: Duration = Duration::from_secs(5);
 /// Has topics made that were asked for by name, and returns once this node has acted on them. Yields why some were not
 /// made; one that somebody made meanwhile is not among them. Without a `client` they are this node's.
 pub(crate) async fn auto_create(
-    node: &Arc<Node>,
+    cluster: &ClusterClient,
     client: Option<&RequestContext>,
     names: &[Arc<str>],
 ) -> Vec<NotMade> {
-    let topics = names.iter().map(|name| template(&node.config, name));
-    create(node, client, topics.collect()).await
+    let topics = names.iter().map(|name| template(&cluster.config, name));
+    create(cluster, client, topics.collect()).await
 }
 
 /// The same of topics that are described in full.
 pub(crate) async fn create(
-    node: &Arc<Node>,
+    cluster: &ClusterClient,
     client: Option<&RequestContext>,
     topics: Vec<CreatableTopic>,
 ) -> Vec<NotMade> {
-    let is_here = node.controller.is_active();
+    let is_here = cluster.controller.is_active();
     let names: Vec<Arc<str>> = topics.iter().map(|topic| Arc::from(&*topic.name)).collect();
     let request = CreateTopicsRequest {
         topics,
         timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
         ..CreateTopicsRequest::default()
     };
-    let answer = ask(node, client, request).await;
+    let answer = ask(cluster, client, request).await;
     let Ok(response) = answer.inspect_err(|error| {
         if let Some(left_out) = REFUSALS.permit() {
             tracing::warn!(left_out, "topic auto-creation failed: {error}");
@@ -84,7 +85,7 @@ pub(crate) async fn create(
     if !is_here {
         let is_made = |name: &Arc<str>| !not_made.iter().any(|refused| refused.name == *name);
         let made: Vec<&Arc<str>> = names.iter().filter(|name| is_made(name)).collect();
-        let has_all = node
+        let has_all = cluster
             .metadata
             .wait_for(|image| made.iter().all(|name| image.topics.by_name(name).is_some()));
         // Late is better than never: the client asks again.
@@ -94,24 +95,24 @@ pub(crate) async fn create(
 }
 
 async fn ask(
-    node: &Arc<Node>,
+    cluster: &ClusterClient,
     client: Option<&RequestContext>,
     request: CreateTopicsRequest,
 ) -> Result<CreateTopicsResponse, Unanswered> {
     let Some(client) = client else {
-        return ask_controller::<CreateTopics>(node, PATIENCE, |_| request).await;
+        return cluster.ask_controller(PATIENCE, |_| request).await;
     };
     // The client waits for something else than this, and asks again.
-    if !node.controller.is_active() && controller_address(node).is_none() {
+    if !cluster.controller.is_active() && cluster.controller_address().is_none() {
         return Err(Unanswered::NoController);
     }
     let context = RequestContext {
-        api_version: CreateTopics::SPEC.key.versions().1,
+        api_version: ApiKey::CreateTopics.versions().1,
         ..client.clone()
     };
-    let answer = forward_rest::<CreateTopics>(node, &context, request);
+    let answer = cluster.forward_rest(&context, request);
     // This node's own controller keeps the time that the request names.
-    if node.controller.is_active() {
+    if cluster.controller.is_active() {
         return answer.await;
     }
     let answer = timeout(PATIENCE, answer).await;

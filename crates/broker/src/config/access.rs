@@ -71,6 +71,9 @@ impl AuditConfig {
     }
 }
 
+/// The principal of connections that did not authenticate.
+pub const ANONYMOUS: &str = "User:ANONYMOUS";
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,8 +1,9 @@
 //! Listeners: what a node binds, and the addresses it tells clients.
 
+use model::config::ConfigError;
+
 use super::cluster::Roles;
 use super::reader::Mistakes;
-use model::config::ConfigError;
 pub use security::SecurityProtocol;
 use std::collections::BTreeMap;
 use std::fmt;
@@ -368,6 +369,15 @@ pub(super) fn host_and_port(text: &str) -> Option<(String, u16)> {
     let is_one_word = !host.chars().any(char::is_whitespace);
     is_one_word.then_some(())?;
     Some((host.to_owned(), port.parse().ok()?))
+}
+
+/// Which versions a node serves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Versions {
+    /// Those that will not change.
+    Stable,
+    /// Also those that may: `unstable.api.versions.enable`.
+    Unstable,
 }
 
 #[cfg(test)]

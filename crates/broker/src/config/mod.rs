@@ -39,6 +39,7 @@ mod transactions;
 mod web;
 mod zookeeper;
 
+pub use access::ANONYMOUS;
 pub use access::{AuditConfig, AuthorizerConfig, STANDARD_AUTHORIZER};
 pub use cleaner::CleanerConfig;
 pub use cluster::{
@@ -51,6 +52,7 @@ pub use controller::OWN_TOPIC_SETTINGS;
 pub use disks::DisksConfig;
 pub use given::{Given, Origin, Properties, ReadError, Repeated, read_file};
 pub use layers::{ConfigSource, Effective, Layers, Setting};
+pub use listeners::Versions;
 pub use listeners::{Endpoint, Listener, ListenerUse, SecurityProtocol};
 pub use log_dir_moves::LogDirMovesConfig;
 pub use mend::{Changes, Mended, rewrite};

@@ -2,6 +2,12 @@
 
 pub use replication::Durability;
 
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use model::BrokerId;
+use model::config::{ConfigError, NOT_ENFORCED, Value};
+
 use super::access::{AuditConfig, AuthorizerConfig};
 use super::cleaner::CleanerConfig;
 use super::cluster::{Address, LeadersConfig, QuorumConfig, ReplicationConfig, Roles, SessionsConfig};
@@ -25,11 +31,7 @@ use super::tokens::TokensConfig;
 use super::transactions::TransactionsConfig;
 use super::web::WebConfig;
 use super::zookeeper;
-use crate::dispatch::Versions;
-use model::BrokerId;
-use model::config::{ConfigError, NOT_ENFORCED, Value};
-use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use crate::config::Versions;
 
 /// Everything a node is told at its start.
 #[derive(Clone)]

@@ -13,7 +13,7 @@ use security::SecurityProtocol;
 use super::given::{Given, Origin};
 use super::listeners::{Listener, ListenerUse};
 use super::node::NodeConfig;
-use crate::dispatch::ANONYMOUS;
+use crate::config::ANONYMOUS;
 
 /// Rights of all users, in the mode of a file and of a folder.
 const READ: u32 = 0o004;

@@ -4,7 +4,7 @@
 use std::sync::LazyLock;
 use std::time::Instant;
 
-use crate::dispatch::now_ms;
+use crate::clock::now_ms;
 
 /// Milliseconds since 1970, about; never back, never a leap.
 pub(crate) fn quorum_ms() -> i64 {

@@ -19,7 +19,7 @@ use wire::messages::fetch::FetchRequest;
 use super::host::Controller;
 use super::messages::Member;
 use crate::halt::Halt;
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
 use crate::peers::{Address, Lane, Peers};
 
 /// Between the id of the cluster and the generation.

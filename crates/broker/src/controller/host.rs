@@ -21,16 +21,18 @@ use quorum_controller::{Broken, Committed, Happening, QuorumController, Turn, Un
 use storage::{LogDir, Shortage};
 use tokio::sync::{oneshot, watch};
 
+use crate::metadata::{Answer, ControllerError};
+
 pub(crate) use self::voters::Ack;
 use self::voters::Changed;
 use super::clock::quorum_ms;
 use super::outside::Outside;
 use super::standing::Standing;
-use crate::dispatch::steady_ms;
+use crate::clock::steady_ms;
 use crate::halt::Halt;
+use crate::log_limit::LogLimit;
 use crate::metadata::Loader;
 use crate::metrics::Metrics;
-use crate::network::LogLimit;
 use crate::peers::Caller;
 
 /// How many commands may wait.
@@ -42,31 +44,8 @@ const UPKEEP_MS: i64 = 1_000;
 /// How long to wait for a descriptor before asking again.
 const SHORTAGE: Duration = Duration::from_millis(100);
 
-/// Why a command got no answer.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum ControllerError {
-    /// Another node decides, or none does at present. What was decided before may or may not be committed.
-    #[error("this node is not the active controller")]
-    NotController,
-    /// The node stops, or its metadata log failed. What was decided may or may not be committed.
-    #[error("the controller has stopped")]
-    Stopped,
-    /// Its time was over before its turn came, or too many wait: nothing was done.
-    #[error("the request timed out in the controller's queue")]
-    TimedOut,
-    /// What was decided would have broken what must hold of partitions: nothing was done.
-    #[error("the metadata change would lose records; this is a bug, please report it")]
-    Broken,
-    /// The disk of the metadata log is full, or the process has no descriptor left: nothing was done.
-    #[error("cannot write the metadata log: no disk space or file descriptors")]
-    Full,
-}
-
 /// What a command comes to.
 pub(crate) type Reply<R> = Result<R, ControllerError>;
-
-/// How a command is answered.
-pub(crate) type Answer = Box<dyn FnOnce(Reply<()>) + Send>;
 
 /// Decides, or answers at once when the outcome is known already.
 type Command = Box<dyn FnOnce(Reply<(Turn<'_>, Entropy<'_>)>) -> Option<Decision<Answer>> + Send>;

@@ -2,6 +2,7 @@
 //! leads; what it says to the others, and how it starts.
 
 mod clock;
+mod early_users;
 mod fetch_size;
 mod generation;
 mod host;
@@ -13,10 +14,10 @@ mod standing;
 mod zookeeper;
 
 pub(crate) use clock::quorum_ms;
+pub(crate) use early_users::EarlyUsers;
 pub(crate) use fetch_size::trimmed;
-pub(crate) use host::{Ack, Answer, Controller, ControllerError};
+pub(crate) use host::{Ack, Controller};
 pub(crate) use open::{ControllerThread, OpenController, OpenControllerError, QuorumMember};
-pub(crate) use zookeeper::{FirstStartError, format_if_new};
 
 #[cfg(test)]
 mod tests;

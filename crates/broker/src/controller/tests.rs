@@ -13,12 +13,13 @@ use metadata::image::supported_features;
 use model::{Offset, Uuid};
 use storage::{Disk, SimDisk, SimFaults};
 
-use super::host::{Controller, ControllerError, Reply};
+use super::host::{Controller, Reply};
 use super::open::{ControllerThread, OpenController};
+use crate::clock::{now_ms, steady_ms};
 use crate::config::NodeConfig;
-use crate::dispatch::{now_ms, steady_ms};
 use crate::format::{FormatOptions, format};
 use crate::halt::Halt;
+use crate::metadata::ControllerError;
 use crate::metadata::Listeners;
 use crate::peers::Peers;
 use crate::storage_dirs::{OpenedDirs, open_log_dirs};

@@ -18,6 +18,7 @@ use super::kind::{Config, Kind, Outcome, Shard};
 use super::state_log::StateLog;
 use super::upkeep::Alarm;
 use crate::halt::Halt;
+use crate::refusal::Refusal;
 
 /// Why this broker does not act for an id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -358,5 +359,11 @@ impl<K: Kind> std::fmt::Debug for Coordinators<K> {
         f.debug_struct("Coordinators")
             .field("hosts", &self.hosts)
             .finish_non_exhaustive()
+    }
+}
+
+impl From<Unavailable> for Refusal {
+    fn from(why: Unavailable) -> Refusal {
+        why.code().into()
     }
 }

@@ -5,7 +5,6 @@ use std::sync::Arc;
 use coordinator::{Catalog, Matches, StreamsSettings, Timing, TopicShape, TransactionVersion};
 use model::Uuid;
 
-use crate::dispatch::Node;
 use crate::metadata::MetadataCache;
 use crate::pattern;
 use crate::running::Running;
@@ -22,11 +21,11 @@ pub(crate) struct NodeCatalog {
 }
 
 impl NodeCatalog {
-    pub(crate) fn of(node: &Node) -> Arc<NodeCatalog> {
+    pub(crate) fn new(metadata: Arc<MetadataCache>, running: Arc<Running>) -> Arc<NodeCatalog> {
         Arc::new(NodeCatalog {
-            metadata: node.metadata.clone(),
-            running: node.running.clone(),
-            has_authorizer: node.config.authorizer.is_some(),
+            has_authorizer: running.config().authorizer.is_some(),
+            metadata,
+            running,
         })
     }
 

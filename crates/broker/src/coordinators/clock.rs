@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use coordinator::Now;
 
-use crate::dispatch::now_ms;
+use crate::clock::now_ms;
 
 /// Reads both clocks. The steady one counts the time this process ran: while it was stopped nobody could be heard of,
 /// so that nobody is expired for that.

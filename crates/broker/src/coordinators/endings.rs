@@ -18,27 +18,29 @@ use wire::messages::write_txn_markers::{
 use super::hanging;
 use super::kind::Waiter;
 use super::marking::{FIRST_PAUSE, Leaders, Partitions, Route, longer, mark};
-use super::transactions::Endings;
-use crate::cluster::ask_broker;
-use crate::dispatch::Node;
-use crate::handlers::transactions::write_txn_markers::WriteTxnMarkers;
+use super::transactions::{Endings, MarkerChannel};
+use crate::halt::Halt;
 use crate::peers::Lane;
 
 /// For how long a broker is waited for.
 const PATIENCE: Duration = Duration::from_secs(30);
 
 /// Takes endings up as they are decided, and looks for transactions that hang, until the node stops.
-pub(crate) fn carry_out_all(node: &Arc<Node>, endings: Endings) -> std::io::Result<()> {
+pub(crate) fn carry_out_all(
+    channel: MarkerChannel,
+    endings: Endings,
+    halt: &Arc<Halt>,
+) -> std::io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_time()
         .build()?;
-    let own = node.clone();
-    node.transactions().spawn("txn-markers", &node.halt, move || {
+    let (transactions, own) = (channel.transactions.clone(), Arc::new(channel));
+    transactions.spawn("txn-markers", halt, move || {
         runtime.block_on(async {
             tokio::select! {
                 () = take_up(endings, |ending| carry_out(own.clone(), ending)) => {}
                 () = hanging::watch(&own) => {}
-                () = own.transactions().stopped.notified() => {}
+                () = own.transactions.stopped.notified() => {}
             }
         });
     })
@@ -75,12 +77,12 @@ async fn take_up<F: Future<Output = ()> + Send + 'static>(
     }
 }
 
-async fn carry_out(node: Arc<Node>, ending: Ending) {
-    let errand = Arc::new(Errand { node, ending });
+async fn carry_out(channel: Arc<MarkerChannel>, ending: Ending) {
+    let errand = Arc::new(Errand { channel, ending });
     let (mut is_marked, mut pause) = (false, FIRST_PAUSE);
     while errand.is_wanted() {
         is_marked = is_marked || mark(&errand, errand.ending.partitions.clone()).await;
-        if is_marked && !must_try_again(&errand.node, &errand.ending).await {
+        if is_marked && !must_try_again(&errand.channel, &errand.ending).await {
             return;
         }
         sleep(pause).await;
@@ -88,33 +90,38 @@ async fn carry_out(node: Arc<Node>, ending: Ending) {
     }
 }
 
-/// An ending, and the node that carries it out.
+/// An ending, and the channel that carries it out.
 struct Errand {
-    node: Arc<Node>,
+    channel: Arc<MarkerChannel>,
     ending: Ending,
 }
 
 impl Leaders for Errand {
     fn is_wanted(&self) -> bool {
         let ending = &self.ending;
-        self.node
-            .transactions()
+        self.channel
+            .transactions
             .look(&ending.id, |shard, _| shard.awaits(ending))
             == Ok(true)
     }
 
     fn route(&self, partition: &TransactionPartition) -> Option<Route> {
-        route(&self.node.metadata.image(), partition)
+        route(&self.channel.cluster.metadata.image(), partition)
     }
 
     async fn rerouted(&self, partitions: &Partitions, before: Route) {
         let has_moved = |image: &Image| partitions.iter().any(|it| route(image, it) != Some(before));
-        self.node.metadata.wait_for(has_moved).await;
+        self.channel.cluster.metadata.wait_for(has_moved).await;
     }
 
     async fn write(&self, (leader, lane): (BrokerId, Lane), partitions: &Partitions) -> Partitions {
         let (request, mut left) = (request(&self.ending, partitions), partitions.clone());
-        match ask_broker::<WriteTxnMarkers>(&self.node, leader, lane, PATIENCE, |_| request).await {
+        match self
+            .channel
+            .cluster
+            .ask_broker(leader, lane, PATIENCE, |_| request)
+            .await
+        {
             Ok(response) => take(&self.ending, &response, &mut left),
             Err(error) => tracing::debug!("WriteTxnMarkers request to broker {leader} failed: {error}"),
         }
@@ -128,13 +135,13 @@ fn route(image: &Image, (topic, index): &TransactionPartition) -> Option<Route> 
 }
 
 /// Says that all markers are written. Whether that did not get into the log.
-async fn must_try_again(node: &Node, ending: &Ending) -> bool {
+async fn must_try_again(channel: &MarkerChannel, ending: &Ending) -> bool {
     let (sender, receiver) = oneshot::channel();
     let waiter = Waiter::new(move |answer| {
         let _ = sender.send(answer);
     });
-    let decided = node
-        .transactions()
+    let decided = channel
+        .transactions
         .decide(&ending.id, |shard, now| shard.marked(now, ending, waiter));
     decided.is_ok()
         && matches!(

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use coordinator::{Catalog, GroupConfig, GroupEvent, Happening};
-use model::CONSUMER_OFFSETS;
+use coordinator::{Catalog, GroupConfig, GroupError, GroupEvent, Happening, WriteError};
+use model::{CONSUMER_OFFSETS, ErrorCode};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::all::{Coordinators, FindLog};
@@ -11,7 +11,7 @@ use super::kind::OfGroups;
 use super::state_log::StateLog;
 use crate::config::NodeConfig;
 use crate::halt::Halt;
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
 use crate::replicas::Replicas;
 
 /// Who finds no room asks again and again.
@@ -125,5 +125,44 @@ fn group_config(config: &NodeConfig, catalog: Arc<dyn Catalog>) -> GroupConfig {
         migration: consumers.migration,
         catalog,
         ..defaults
+    }
+}
+
+/// The error code of a refusal.
+pub(crate) fn group_error_code(error: GroupError) -> ErrorCode {
+    match error {
+        GroupError::InvalidGroupId => ErrorCode::InvalidGroupId,
+        GroupError::InvalidSessionTimeout => ErrorCode::InvalidSessionTimeout,
+        GroupError::InconsistentProtocol => ErrorCode::InconsistentGroupProtocol,
+        GroupError::UnknownMember => ErrorCode::UnknownMemberId,
+        GroupError::MemberIdRequired => ErrorCode::MemberIdRequired,
+        GroupError::NameTooLong => ErrorCode::InvalidRequest,
+        GroupError::GroupFull => ErrorCode::GroupMaxSizeReached,
+        GroupError::OffsetsFull => ErrorCode::InvalidCommitOffsetSize,
+        GroupError::FencedInstance => ErrorCode::FencedInstanceId,
+        GroupError::IllegalGeneration => ErrorCode::IllegalGeneration,
+        GroupError::RebalanceInProgress => ErrorCode::RebalanceInProgress,
+        GroupError::NonEmptyGroup => ErrorCode::NonEmptyGroup,
+        GroupError::GroupNotFound
+        | GroupError::NoConsumerGroup
+        | GroupError::NoShareGroup
+        | GroupError::NoUpgrade(_) => ErrorCode::GroupIdNotFound,
+        GroupError::FencedMemberEpoch | GroupError::EpochAhead(..) => ErrorCode::FencedMemberEpoch,
+        GroupError::StaleMemberEpoch => ErrorCode::StaleMemberEpoch,
+        GroupError::UnreleasedInstance => ErrorCode::UnreleasedInstanceId,
+        GroupError::CommitTooOld => ErrorCode::UnsupportedVersion,
+        GroupError::Busy => ErrorCode::CoordinatorLoadInProgress,
+        GroupError::NoStreamsGroup => ErrorCode::GroupIdNotFound,
+        GroupError::OtherTopology | GroupError::OtherTopologyEpoch(..) | GroupError::UnknownTask => {
+            ErrorCode::InvalidRequest
+        }
+        GroupError::NotCoordinator => ErrorCode::NotCoordinator,
+        GroupError::Write(error) => match error {
+            WriteError::NotLeader | WriteError::Storage => ErrorCode::NotCoordinator,
+            WriteError::NotEnoughReplicas | WriteError::TimedOut => ErrorCode::CoordinatorNotAvailable,
+            WriteError::ProducerFenced => ErrorCode::InvalidProducerEpoch,
+            WriteError::CoordinatorFenced => ErrorCode::TransactionCoordinatorFenced,
+            WriteError::TooLarge => ErrorCode::UnknownServerError,
+        },
     }
 }

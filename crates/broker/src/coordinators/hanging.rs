@@ -17,11 +17,9 @@ use wire::messages::describe_transactions::{DescribeTransactionsRequest, Describ
 use wire::messages::list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
 use wire::records::{ControlRecordType, EndTransactionMarker};
 
-use crate::cluster::ask_broker;
-use crate::dispatch::{Node, steady_ms};
-use crate::handlers::transactions::describe_transactions::DescribeTransactions;
-use crate::handlers::transactions::list_transactions::ListTransactions;
-use crate::handlers::transactions::write_txn_markers::{append, codes};
+use super::markers::{append, codes};
+use super::transactions::MarkerChannel;
+use crate::clock::steady_ms;
 use crate::metrics::Metrics;
 use crate::peers::Lane;
 use crate::replicas::{Hosted, HostedPartition, Sighting};
@@ -46,14 +44,14 @@ type Led = BTreeSet<(i32, i32)>;
 type Owed = BTreeSet<(i64, String, i32)>;
 
 /// Looks again and again.
-pub(super) async fn watch(node: &Arc<Node>) {
-    let config = &node.config.transactions;
+pub(super) async fn watch(channel: &MarkerChannel) {
+    let config = &channel.cluster.config.transactions;
     let interval_ms = i64::from(config.check_interval_ms);
     let old_ms = i64::from(config.max_timeout_ms) + MARGIN_CHECKS * interval_ms;
     loop {
         sleep(Duration::from_millis(interval_ms.unsigned_abs())).await;
-        for suspects in suspects(node, old_ms).chunks(ASKED_MAX) {
-            let Some(owed) = ask_all(node, suspects).await else {
+        for suspects in suspects(channel, old_ms).chunks(ASKED_MAX) {
+            let Some(owed) = ask_all(channel, suspects).await else {
                 tracing::debug!(
                     "cannot check for hanging transactions: not every transaction coordinator responded"
                 );
@@ -64,13 +62,13 @@ pub(super) async fn watch(node: &Arc<Node>) {
                 !owed.contains(&(seen.open.producer_id.0, place.topic.to_string(), place.partition))
             };
             let hanging: Vec<&Suspect> = suspects.iter().filter(hangs).collect();
-            abort(node, &hanging).await;
+            abort(channel, &hanging).await;
         }
     }
 }
 
-fn suspects(node: &Node, old_ms: i64) -> Vec<Suspect> {
-    let topics = node.replicas().topics();
+fn suspects(channel: &MarkerChannel, old_ms: i64) -> Vec<Suspect> {
+    let topics = channel.replicas.topics();
     let mut found = Vec::new();
     for hosted in topics.iter().flat_map(|topic| topic.partitions.values()) {
         if let Hosted::Online(partition) = hosted {
@@ -96,12 +94,12 @@ fn coordinators(image: &Image) -> Option<BTreeMap<BrokerId, Led>> {
 }
 
 /// What is still owed to the producers of these; `None` unless all coordinators have told.
-async fn ask_all(node: &Arc<Node>, suspects: &[Suspect]) -> Option<Owed> {
+async fn ask_all(channel: &MarkerChannel, suspects: &[Suspect]) -> Option<Owed> {
     // This broker may not know who the coordinators are.
-    if node.metadata.may_be_deposed(steady_ms()) {
+    if channel.cluster.metadata.may_be_deposed(steady_ms()) {
         return None;
     }
-    let all = coordinators(&node.metadata.image())?;
+    let all = coordinators(&channel.cluster.metadata.image())?;
     let mut owed = Owed::new();
     for (broker, led) in all {
         let list = ListTransactionsRequest {
@@ -110,12 +108,17 @@ async fn ask_all(node: &Arc<Node>, suspects: &[Suspect]) -> Option<Owed> {
             asks_for_searched: true,
             ..ListTransactionsRequest::default()
         };
-        let listed = ask_broker::<ListTransactions>(node, broker, Lane::Clients, PATIENCE, |_| list).await;
+        let listed = channel
+            .cluster
+            .ask_broker(broker, Lane::Clients, PATIENCE, |_| list)
+            .await;
         let transactional_ids = ids_of(listed.ok()?, &led)?;
         if !transactional_ids.is_empty() {
             let describe = DescribeTransactionsRequest { transactional_ids };
-            let described =
-                ask_broker::<DescribeTransactions>(node, broker, Lane::Clients, PATIENCE, |_| describe).await;
+            let described = channel
+                .cluster
+                .ask_broker(broker, Lane::Clients, PATIENCE, |_| describe)
+                .await;
             owed.extend(owed_by(&described.ok()?)?);
         }
     }
@@ -152,7 +155,7 @@ fn owed_by(described: &DescribeTransactionsResponse) -> Option<Owed> {
 }
 
 /// What is not aborted now is seen again by the next look.
-async fn abort(node: &Node, hanging: &[&Suspect]) {
+async fn abort(channel: &MarkerChannel, hanging: &[&Suspect]) {
     let begin = |(partition, seen): &&Suspect| {
         let _admitted = partition.admit_abort(seen).ok_or(ErrorCode::InvalidTxnState)?;
         let end = EndTransactionMarker {
@@ -160,7 +163,7 @@ async fn abort(node: &Node, hanging: &[&Suspect]) {
             // Not a newer one: that would shut the producer's coordinator out.
             coordinator_epoch: seen.open.coordinator_epoch.max(0),
         };
-        append(node, partition, seen.producer(), end)
+        append(&channel.groups, partition, seen.producer(), end)
     };
     let fates = hanging.iter().map(begin).collect();
     for ((partition, seen), code) in hanging.iter().zip(codes(fates, sleep(PATIENCE)).await) {
@@ -168,7 +171,7 @@ async fn abort(node: &Node, hanging: &[&Suspect]) {
         if !matches!(code, ErrorCode::None | ErrorCode::RequestTimedOut) {
             continue;
         }
-        Metrics::add(&node.metrics.hanging_transactions_aborted, 1);
+        Metrics::add(&channel.metrics.hanging_transactions_aborted, 1);
         let client = seen
             .client
             .map_or_else(|| "unknown".to_owned(), |client| client.to_string());

@@ -25,7 +25,7 @@ use super::kind::{Config, Kind, Outcome, Record, Shard, Waiter};
 use super::loading::{LoadError, load};
 use super::state_log::{Fate, StateLog};
 use super::upkeep::Alarm;
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
 
 /// What fails is tried again, by clients and by timers.
 static FAILED_WRITES: LogLimit = LogLimit::new();

@@ -16,8 +16,10 @@ mod held;
 mod host;
 mod kind;
 mod loading;
+pub(crate) mod markers;
 mod marking;
 mod share_errands;
+mod share_requests;
 mod share_states;
 mod state_log;
 mod transactions;
@@ -27,11 +29,12 @@ pub(crate) use all::Unavailable;
 pub(crate) use catalog::NodeCatalog;
 pub(crate) use endings::carry_out_all;
 pub(crate) use group_errands::{ask_group, carry_out};
-pub(crate) use groups::Groups;
+pub(crate) use groups::{Groups, group_error_code};
 pub(crate) use kind::Waiter;
-pub(crate) use share_errands::{StateApi, StateRefused, Told, ask_all, ask_one};
+pub(crate) use share_errands::{StateRefused, ask_all, ask_one};
+pub(crate) use share_requests::{Told, from_fields, nest};
 pub(crate) use share_states::{ShareErrands, ShareStates};
-pub(crate) use transactions::Transactions;
+pub(crate) use transactions::{MarkerChannel, Transactions};
 
 #[cfg(test)]
 mod tests;

@@ -11,12 +11,13 @@ use metadata::Image;
 use model::{BrokerId, ErrorCode, SHARE_GROUP_STATE, partition_for_id};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
-use wire::{Request, Str};
+use wire::Str;
 
-use crate::cluster::{ask_broker, auto_create, refusal};
-use crate::dispatch::{Handler, Node};
-use crate::handlers::Refusal;
+use super::share_requests::{StateApi, Told};
+use super::share_states::ShareErrands;
+use crate::cluster::{ClusterClient, auto_create, refusal};
 use crate::peers::Lane;
+use crate::refusal::Refusal;
 
 /// For how long attempts are begun: longer than a broker takes to be found dead, shorter than clients wait.
 const PATIENCE: Duration = Duration::from_secs(15);
@@ -29,34 +30,17 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(1);
 /// Why the share coordinator did not do what it was asked.
 pub(crate) type StateRefused = Refusal;
 
-/// What became of each share partition of a group.
-pub(crate) type Told<T> = BTreeMap<PartitionId, Result<T, StateRefused>>;
-
-/// An API of the share coordinator, from the side of who asks.
-pub(crate) trait StateApi: Handler<Request: Send> {
-    /// What is said of each share partition.
-    type Asked: Send + Sync;
-    /// What is answered; by default, of a share partition without state.
-    type Answered: Default + Send;
-
-    /// The request about these, which are in order.
-    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Self::Request;
-
-    /// What an answer says.
-    fn told(response: <Self::Request as Request>::Response) -> Told<Self::Answered>;
-}
-
 /// Asks about one share partition, for its leader. A write that is refused for want of a coordinator may have been kept all the
 /// same.
 pub(crate) fn ask_one<A: StateApi>(
-    node: &Arc<Node>,
+    errands: &ShareErrands,
     key: ShareKey,
     asked: A::Asked,
 ) -> oneshot::Receiver<Result<A::Answered, StateRefused>> {
-    let own = node.clone();
-    node.share_errands().run(async move {
+    let cluster = errands.cluster.clone();
+    errands.run(async move {
         let asked = BTreeMap::from([((key.topic, key.partition), asked)]);
-        let told = ask_all::<A>(&own, &key.group, asked, || true).await;
+        let told = ask_all::<A>(&cluster, &key.group, asked, || true).await;
         let unanswered = || Err(ErrorCode::CoordinatorNotAvailable.into());
         told.into_values().next().unwrap_or_else(unanswered)
     })
@@ -65,12 +49,12 @@ pub(crate) fn ask_one<A: StateApi>(
 /// Asks about share partitions of a group, for as long as that `is_wanted`. Each has an answer, if only
 /// COORDINATOR_NOT_AVAILABLE.
 pub(crate) async fn ask_all<A: StateApi>(
-    node: &Arc<Node>,
+    cluster: &Arc<ClusterClient>,
     group: &Arc<str>,
     mut left: BTreeMap<PartitionId, A::Asked>,
     is_wanted: impl Fn() -> bool,
 ) -> Told<A::Answered> {
-    if !node.config.share_groups.keeps_state {
+    if !cluster.config.share_groups.keeps_state {
         return left
             .into_keys()
             .map(|partition| (partition, Ok(A::Answered::default())))
@@ -80,18 +64,24 @@ pub(crate) async fn ask_all<A: StateApi>(
     let mut told = Told::new();
     let mut message = None;
     while !left.is_empty() && Instant::now() < deadline && is_wanted() {
-        if node.metadata.image().topics.by_name(SHARE_GROUP_STATE).is_none() {
-            let not_made = auto_create(node, None, &[SHARE_GROUP_STATE.into()]).await;
+        if cluster
+            .metadata
+            .image()
+            .topics
+            .by_name(SHARE_GROUP_STATE)
+            .is_none()
+        {
+            let not_made = auto_create(cluster, None, &[SHARE_GROUP_STATE.into()]).await;
             message = refusal(&not_made, SHARE_GROUP_STATE).map(Str::from);
             if message.is_some() {
                 break;
             }
         }
-        for (partition, answer) in attempt::<A>(node, group, &left).await {
+        for (partition, answer) in attempt::<A>(cluster, group, &left).await {
             let is_final = answer
                 .as_ref()
                 .err()
-                .is_none_or(|it| !may_pass(node, partition, it.code));
+                .is_none_or(|it| !may_pass(cluster, partition, it.code));
             if is_final && left.remove(&partition).is_some() {
                 told.insert(partition, answer);
             }
@@ -111,13 +101,13 @@ pub(crate) async fn ask_all<A: StateApi>(
 }
 
 /// Whether asking again may help. The coordinator may not have heard yet of a topic that this broker knows.
-fn may_pass(node: &Node, (topic, index): PartitionId, code: ErrorCode) -> bool {
+fn may_pass(cluster: &ClusterClient, (topic, index): PartitionId, code: ErrorCode) -> bool {
     match code {
         ErrorCode::NotCoordinator
         | ErrorCode::CoordinatorNotAvailable
         | ErrorCode::CoordinatorLoadInProgress => true,
         ErrorCode::UnknownTopicOrPartition => {
-            let image = node.metadata.image();
+            let image = cluster.metadata.image();
             image
                 .topics
                 .by_id(topic)
@@ -129,13 +119,13 @@ fn may_pass(node: &Node, (topic, index): PartitionId, code: ErrorCode) -> bool {
 
 /// Asks every coordinator once, all at the same time. Who does not answer is left out.
 async fn attempt<A: StateApi>(
-    node: &Arc<Node>,
+    cluster: &Arc<ClusterClient>,
     group: &Arc<str>,
     left: &BTreeMap<PartitionId, A::Asked>,
 ) -> Told<A::Answered> {
     let mut by_coordinator = BTreeMap::<(BrokerId, Lane), Vec<_>>::new();
     {
-        let image = node.metadata.image();
+        let image = cluster.metadata.image();
         for (partition, asked) in left {
             if let Some(coordinator) = coordinator_of(&image, group, *partition) {
                 by_coordinator
@@ -147,8 +137,8 @@ async fn attempt<A: StateApi>(
     }
     let mut under_way = Vec::new();
     for ((broker, lane), asked) in by_coordinator {
-        let (node, request) = (node.clone(), A::request(Str::from(&**group), &asked));
-        let answer = async move { ask_broker::<A>(&node, broker, lane, ATTEMPT, |_| request).await };
+        let (cluster, request) = (cluster.clone(), A::request(Str::from(&**group), &asked));
+        let answer = async move { cluster.ask_broker(broker, lane, ATTEMPT, |_| request).await };
         under_way.push((broker, tokio::spawn(answer)));
     }
     let mut told = Told::new();

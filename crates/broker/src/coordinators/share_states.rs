@@ -11,10 +11,10 @@ use tokio::sync::oneshot;
 
 use super::all::Coordinators;
 use super::group_errands::fetch_and_carry_out;
-use super::groups::find_log;
+use super::groups::{Groups, find_log};
 use super::kind::OfShares;
+use crate::cluster::ClusterClient;
 use crate::config::NodeConfig;
-use crate::dispatch::Node;
 use crate::halt::Halt;
 use crate::replicas::Replicas;
 
@@ -45,25 +45,35 @@ impl ShareStates {
 /// The way to the thread `share-errands`. What is asked of this broker itself is appended there, which may wait for a disk.
 pub(crate) struct ShareErrands {
     runtime: Handle,
+    pub(super) cluster: Arc<ClusterClient>,
     /// Groups that have an errand to be fetched. Each says so once a second at most.
     pub(crate) due: UnboundedSender<Arc<str>>,
 }
 
-/// That thread, until there is a node to run it for.
+/// That thread, before it is started.
 pub(crate) struct ErrandsThread {
     runtime: Runtime,
+    cluster: Arc<ClusterClient>,
     due: UnboundedReceiver<Arc<str>>,
 }
 
 impl ShareErrands {
-    pub(crate) fn new() -> std::io::Result<(ShareErrands, ErrandsThread)> {
+    pub(crate) fn new(cluster: Arc<ClusterClient>) -> std::io::Result<(Arc<ShareErrands>, ErrandsThread)> {
         let runtime = Builder::new_current_thread().enable_time().build()?;
         let (sender, due) = unbounded_channel();
         let errands = ShareErrands {
             runtime: runtime.handle().clone(),
+            cluster: cluster.clone(),
             due: sender,
         };
-        Ok((errands, ErrandsThread { runtime, due }))
+        Ok((
+            Arc::new(errands),
+            ErrandsThread {
+                runtime,
+                cluster,
+                due,
+            },
+        ))
     }
 
     /// Has something done there. After the stop it is dropped.
@@ -99,31 +109,45 @@ impl ShareErrands {
 
 impl ErrandsThread {
     /// Runs errands and prunes, until the node stops.
-    pub(crate) fn start(self, node: &Arc<Node>) -> std::io::Result<()> {
-        let (ErrandsThread { runtime, mut due }, own) = (self, node.clone());
+    pub(crate) fn start(
+        self,
+        groups: Arc<Groups>,
+        states: &Arc<ShareStates>,
+        replicas: Arc<Replicas>,
+        halt: &Arc<Halt>,
+    ) -> std::io::Result<()> {
+        let (
+            ErrandsThread {
+                runtime,
+                cluster,
+                mut due,
+            },
+            own,
+        ) = (self, states.clone());
         let serve = async move {
-            let period = Duration::from_millis(own.config.share_groups.prune_interval_ms.max(1));
+            let period = Duration::from_millis(cluster.config.share_groups.prune_interval_ms.max(1));
             let mut pruning = tokio::time::interval(period);
             pruning.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
             loop {
                 tokio::select! {
-                    Some(group) = due.recv() => drop(tokio::spawn(fetch_and_carry_out(own.clone(), group))),
-                    _ = pruning.tick() => prune(&own),
-                    () = own.share_states().stopped.notified() => return,
+                    Some(group) = due.recv() => {
+                        tokio::spawn(fetch_and_carry_out(groups.clone(), cluster.clone(), group));
+                    }
+                    _ = pruning.tick() => prune(&own, &replicas),
+                    () = own.stopped.notified() => return,
                 }
             }
         };
-        node.share_states()
-            .spawn("share-errands", &node.halt, move || runtime.block_on(serve))
+        states.spawn("share-errands", halt, move || runtime.block_on(serve))
     }
 }
 
 /// The topic is not compacted, for an update does not replace the one before it: each log begins at its oldest snapshot that
 /// is still needed. Retention removes the segments below.
-fn prune(node: &Node) {
-    for host in node.share_states().hosts() {
+fn prune(states: &ShareStates, replicas: &Replicas) {
+    for host in states.hosts() {
         if let Ok(needed) = host.look(|shard, _| shard.first_needed_offset())
-            && let Some(log) = node.replicas().partition(SHARE_GROUP_STATE, host.partition)
+            && let Some(log) = replicas.partition(SHARE_GROUP_STATE, host.partition)
         {
             log.prune(Offset(needed));
         }

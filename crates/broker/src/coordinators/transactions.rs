@@ -7,10 +7,12 @@ use model::TRANSACTION_STATE;
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::all::Coordinators;
-use super::groups::find_log;
+use super::groups::{Groups, find_log};
 use super::kind::OfTransactions;
+use crate::cluster::ClusterClient;
 use crate::config::NodeConfig;
 use crate::halt::Halt;
+use crate::metrics::Metrics;
 use crate::replicas::Replicas;
 
 /// All transactional ids whose partitions this broker leads.
@@ -53,4 +55,13 @@ impl Transactions {
         let all = Transactions::start(config.node_id, limits, find_log, act, halt)?;
         Ok((all, endings))
     }
+}
+
+/// What the thread `txn-markers` uses. Kafka: `TransactionMarkerChannelManager`.
+pub(crate) struct MarkerChannel {
+    pub(crate) cluster: Arc<ClusterClient>,
+    pub(crate) metrics: Arc<Metrics>,
+    pub(crate) replicas: Arc<Replicas>,
+    pub(crate) groups: Arc<Groups>,
+    pub(crate) transactions: Arc<Transactions>,
 }

@@ -1,25 +1,27 @@
 //! From a frame to a handler and back: the one place, with `handlers/`, that knows API versions.
 
+mod admit;
 mod answer_budget;
 mod api;
-mod context;
-mod gate;
-mod listener;
 mod node;
 mod registry;
-mod rights;
 mod serve;
+#[cfg(test)]
+pub(crate) mod testing;
 
 pub(crate) use answer_budget::ELEMENT_BYTES_MAX;
 pub use answer_budget::{AnswerBudget, AnswerFull};
-pub use api::{Access, ApiSpec, Awaited, Charge, Handler, Keeps, Order, Place, Reply, Versions};
-pub(crate) use context::AtEnd;
-pub use context::{ANONYMOUS, ClientSoftware, ConnectionInfo, Proof, RequestContext};
-pub(crate) use gate::Gate;
-pub use listener::ListenerInfo;
+pub use api::{Access, Awaited, Handler, Reply};
 pub(crate) use node::BrokerParts;
-pub use node::{Node, now_ms, steady_ms};
+pub use node::Node;
 pub use registry::{Api, ApiTable, api};
-pub use rights::Rights;
-pub(crate) use rights::admit;
-pub(crate) use serve::{CloseReason, Outcome, Pending, Request, parse};
+pub(crate) use serve::{answer_to, read_body};
+
+// A handler imports all that it is written in from this module.
+pub use crate::authorization::Rights;
+pub use crate::clock::{now_ms, steady_ms};
+pub use crate::config::{ANONYMOUS, Versions};
+pub use crate::quotas::Charge;
+pub use crate::request::{
+    ApiSpec, ClientSoftware, ConnectionInfo, Keeps, ListenerInfo, Order, Place, Proof, RequestContext,
+};

@@ -1,19 +1,17 @@
 //! What every handler can reach: the handles to the parts of this node.
 
-use std::sync::{Arc, LazyLock, OnceLock};
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::sync::{Arc, OnceLock};
 
 use tokio::sync::watch;
 
 use crate::audit::Audit;
-use crate::cluster::Creations;
+use crate::cluster::{ClusterClient, Creations};
 use crate::config::NodeConfig;
 use crate::controller::{Controller, QuorumMember};
 use crate::coordinators::{Groups, ShareErrands, ShareStates, Transactions};
 use crate::followers::Followers;
 use crate::halt::Halt;
-use crate::handlers::users::TokenIndex;
-use crate::logins::Logins;
+use crate::logins::{Logins, TokenIndex};
 use crate::metadata::MetadataCache;
 use crate::metrics::Metrics;
 use crate::peers::Peers;
@@ -40,6 +38,8 @@ pub struct Node {
     pub(crate) member: QuorumMember,
     /// The way to other nodes.
     pub(crate) peers: Arc<Peers>,
+    /// Sends requests to the active controller and to brokers.
+    pub(crate) cluster: Arc<ClusterClient>,
     /// What logins by SASL share.
     pub(crate) logins: Arc<Logins>,
     /// The certificates of its listeners, and what it shows to other nodes.
@@ -81,7 +81,7 @@ pub(crate) struct BrokerParts {
     /// The share partitions whose state this node keeps.
     pub(crate) share_states: Arc<ShareStates>,
     /// Where that state is asked for, here or elsewhere.
-    pub(crate) share_errands: ShareErrands,
+    pub(crate) share_errands: Arc<ShareErrands>,
 }
 
 impl Node {
@@ -122,19 +122,7 @@ impl Node {
     }
 
     /// Where that state is asked for, here or elsewhere.
-    pub(crate) fn share_errands(&self) -> &ShareErrands {
+    pub(crate) fn share_errands(&self) -> &Arc<ShareErrands> {
         &self.broker().share_errands
     }
-}
-
-/// Milliseconds by a clock that nobody sets: what deadlines are reckoned in. Counted from the first call.
-pub fn steady_ms() -> i64 {
-    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
-    i64::try_from(START.elapsed().as_millis()).unwrap_or(i64::MAX)
-}
-
-/// The time, in milliseconds since 1970: what cores take as an argument.
-pub fn now_ms() -> i64 {
-    let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX)
 }

@@ -4,11 +4,12 @@ use std::sync::Arc;
 
 use wire::api::ApiKey;
 
-use super::api::{Access, ApiSpec, Handler};
-use super::context::RequestContext;
+use super::api::{Access, Handler};
 use super::node::Node;
-use super::serve::{Outcome, serve};
+use super::serve::{call, serve};
+use crate::cluster::{AnyMessage, LocalResponse};
 use crate::config::ListenerUse;
+use crate::request::{ApiSpec, Outcome, RequestContext};
 
 /// An API's way from a request's body to its outcome.
 pub(super) type ServeApi = fn(&Arc<Node>, RequestContext, wire::Reader) -> Outcome;
@@ -21,6 +22,8 @@ pub struct Api {
     /// Who may use it.
     pub access: Access,
     pub(super) serve: ServeApi,
+    /// The same handler for a request that the node sends to itself.
+    pub(crate) call: fn(Arc<Node>, RequestContext, AnyMessage) -> LocalResponse,
 }
 
 /// A line of the table.
@@ -29,6 +32,7 @@ pub const fn api<H: Handler>() -> Api {
         spec: H::SPEC,
         access: H::ACCESS,
         serve: serve::<H>,
+        call: call::<H>,
     }
 }
 

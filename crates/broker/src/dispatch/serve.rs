@@ -2,230 +2,109 @@
 //!
 //! Nothing here waits and nothing knows sockets: the connection drives the [`Outcome`].
 
-use std::fmt;
+use std::future::poll_fn;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 use std::time::Instant;
 
 use bytes::Bytes;
+use model::ErrorCode;
 use wire::api::ApiKey;
 use wire::header::{RequestHeader, ResponseHeader};
-use wire::{DecodeError, EncodeError, Message, Reader, Segment, Writer};
+use wire::messages::api_versions::{ApiVersion, ApiVersionsResponse};
+use wire::{Message, Reader, Segment, Writer};
 
+use super::admit::admit;
 use super::answer_budget::ANSWER_BYTES_MAX;
-use super::api::{Awaited, Charge, Handler, Keeps, Order, Place, Reply, Versions};
-use super::context::{ConnectionInfo, RequestContext};
+use super::api::{Awaited, Handler, Reply};
 use super::node::Node;
-use super::registry::{Api, ApiTable, ServeApi};
-use super::rights::admit;
-use crate::cluster::forward;
-use crate::config::ListenerUse;
-use crate::handlers::cluster::api_versions;
+use super::registry::ApiTable;
+use crate::cluster::{AnyMessage, LocalResponse, Unanswered};
+use crate::config::{ListenerUse, Versions};
 use crate::metrics::Metrics;
-use crate::quotas::Used;
+use crate::quotas::{Charge, Used};
+use crate::request::{
+    CloseReason, ConnectionInfo, Keeps, Outcome, Pending, Request, RequestContext, in_memory,
+};
 
-/// The largest request that is read and answered on a network thread, but for those that carry records: some
-/// milliseconds of work.
-const INLINE_BYTES_MAX: usize = 256 * 1024;
-
-/// What became of a request, for its connection to act on.
-pub(crate) enum Outcome {
-    /// The frame of the answer.
-    Answer(Vec<Segment>),
-    /// The answer will come.
-    Pending(Box<dyn Pending>),
-    /// A request handler thread has to go on.
-    Blocking(Box<dyn FnOnce() -> Outcome + Send>),
-    /// There is no answer to this request.
-    Nothing,
-    /// The connection is to be closed.
-    Close(CloseReason),
-}
-
-impl Outcome {
-    /// The bytes of memory that it holds, when its request had so many.
-    pub(crate) fn holds(&self, request_bytes: usize) -> usize {
-        match self {
-            Outcome::Answer(frame) => frame.iter().map(in_memory).sum(),
-            Outcome::Pending(pending) => match pending.keeps() {
-                Keeps::Request | Keeps::Turn => request_bytes,
-                Keeps::Bytes(bytes) => bytes,
-            },
-            Outcome::Blocking(_) => request_bytes,
-            Outcome::Nothing | Outcome::Close(_) => 0,
-        }
-    }
-}
-
-/// An answer that will come.
-pub(crate) trait Pending: Send {
-    /// Ready with what became of it, which may be one more step.
-    fn poll(&mut self, context: &mut Context<'_>) -> Poll<Outcome>;
-
-    /// What it holds of its request.
-    fn keeps(&self) -> Keeps {
-        Keeps::Request
-    }
-
-    /// See [`Awaited::takes_steps`].
-    fn takes_steps(&self) -> bool {
-        false
-    }
-}
-
-/// Why the broker closes a connection because of a request.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum CloseReason {
-    #[error("malformed request: {0}")]
-    Malformed(DecodeError),
-    #[error("malformed {api} request (version {version}): {error}")]
-    MalformedBody {
-        api: &'static str,
-        version: i16,
-        error: DecodeError,
-    },
-    #[error("{0} requests are not supported on this listener")]
-    UnservedApi(&'static str),
-    #[error("unsupported version {version} of the {api} request")]
-    UnsupportedVersion { api: &'static str, version: i16 },
-    #[error("unexpected {0} request before SASL authentication; this listener requires SASL")]
-    NoLogin(&'static str),
-    #[error("SASL authentication failed")]
-    RefusedLogin,
-    #[error("{0}")]
-    Handler(&'static str),
-    #[error("cannot encode the response: {0}")]
-    Encode(EncodeError),
-    #[error("the {api} response of {bytes} bytes exceeds the size limit; request fewer items at a time")]
-    LargeAnswer { api: &'static str, bytes: usize },
-    #[error("the request was dropped without a response")]
-    Abandoned,
-}
-
-/// A request whose header was read.
-pub(crate) struct Request {
-    api: &'static Api,
-    header: RequestHeader,
-    body: Reader,
-    /// The whole, where it may have to travel on.
-    frame: Option<Bytes>,
-}
-
-/// Reads a frame's header. `Err` is what becomes of a frame that no handler sees: nearly always the end of its
-/// connection.
-pub(crate) fn parse(apis: &ApiTable, versions: Versions, frame: Bytes) -> Result<Request, Outcome> {
-    let mut body = Reader::of_request(frame.clone());
-    let (key, header) = match RequestHeader::read_any(&mut body) {
-        Ok(read) => read,
-        Err(error) => return Err(Outcome::Close(CloseReason::Malformed(error))),
-    };
-    let Some(api) = apis.get(key) else {
-        return Err(Outcome::Close(CloseReason::UnservedApi(key.name())));
-    };
-    let version = header.request_api_version;
-    if api.spec.serves(version, versions) {
-        let travels = api.spec.by_controller && !api.spec.has_part_of_broker;
-        let frame = travels.then_some(frame);
-        return Ok(Request {
-            api,
-            header,
-            body,
-            frame,
-        });
-    }
-    if key == ApiKey::ApiVersions {
-        let answer = api_versions::unsupported_version();
-        return Err(encode(Head::new(key, 0, header.correlation_id), &answer));
-    }
-    Err(Outcome::Close(CloseReason::UnsupportedVersion {
-        api: key.name(),
-        version,
-    }))
-}
-
-impl Request {
-    pub(crate) fn api(&self) -> ApiKey {
-        self.api.spec.key
-    }
-
-    pub(crate) fn version(&self) -> i16 {
-        self.header.request_api_version
-    }
-
-    pub(crate) fn order(&self) -> Order {
-        self.api.spec.order
-    }
-
-    /// Where it is to be run: what takes long because there is much of it holds up no network thread.
-    pub(crate) fn place(&self) -> Place {
-        match self.api.spec.place {
-            // Records are large and quickly dealt with; where they are not, their handler leaves by itself.
-            _ if self.body.remaining() > INLINE_BYTES_MAX && self.api() != ApiKey::Produce => {
-                Place::RequestHandler
-            }
-            place => place,
-        }
-    }
-
-    /// Whether its handler may append to a log on a network thread.
-    pub(crate) fn writes(&self) -> bool {
-        self.api.spec.place == Place::InlineWhileFast
-    }
-
-    /// Whether its answer is given up when its client leaves.
-    pub(crate) fn parks(&self) -> bool {
-        self.api.spec.parks
-    }
-
-    /// Whether only the active controller can do it.
-    pub(crate) fn is_by_controller(&self) -> bool {
-        self.api.spec.by_controller
-    }
-
-    /// Runs the handler on this thread, or has the active controller do what only it can.
-    pub(crate) fn run(mut self, node: &Arc<Node>, connection: &Arc<ConnectionInfo>) -> Outcome {
-        let is_clients = connection.listener.used_by == ListenerUse::Broker;
-        match self
-            .frame
-            .take()
-            .filter(|_| is_clients && !node.controller.is_active())
-        {
-            Some(frame) => Outcome::Pending(Box::new(forward(node, connection, frame, self))),
-            None => self.run_here(node, connection),
-        }
-    }
-
-    /// Runs the handler on this thread.
-    pub(crate) fn run_here(self, node: &Arc<Node>, connection: &Arc<ConnectionInfo>) -> Outcome {
-        let (serve, context, body) = self.parts(connection);
-        serve(node, context, body)
-    }
-
-    /// Leaves the handler to a request handler thread.
-    pub(crate) fn defer(self, node: &Arc<Node>, connection: &Arc<ConnectionInfo>) -> Outcome {
-        let (node, connection) = (node.clone(), connection.clone());
-        Outcome::Blocking(Box::new(move || self.run(&node, &connection)))
-    }
-
-    /// Its message, for who answers it in the place of its handler.
-    pub(super) fn read<R: Message>(
-        self,
-        connection: &Arc<ConnectionInfo>,
-    ) -> Result<(R, RequestContext), Outcome> {
-        let (_, context, mut body) = self.parts(connection);
-        Ok((decode(&mut body, &context)?, context))
-    }
-
-    fn parts(self, connection: &Arc<ConnectionInfo>) -> (ServeApi, RequestContext, Reader) {
-        let context = RequestContext {
-            api_key: self.api.spec.key,
-            api_version: self.header.request_api_version,
-            correlation_id: self.header.correlation_id,
-            client_id: self.header.client_id,
-            connection: connection.clone(),
+impl ApiTable {
+    /// Decodes the header of a frame. `Err` is the outcome of a frame that no handler sees, which nearly always closes its
+    /// connection.
+    pub(crate) fn parse(&self, versions: Versions, frame: Bytes) -> Result<Request, Outcome> {
+        let mut body = Reader::of_request(frame.clone());
+        let (key, header) = match RequestHeader::read_any(&mut body) {
+            Ok(read) => read,
+            Err(error) => return Err(Outcome::Close(CloseReason::Malformed(error))),
         };
-        (self.api.serve, context, self.body)
+        let Some(api) = self.get(key) else {
+            return Err(Outcome::Close(CloseReason::UnservedApi(key.name())));
+        };
+        let version = header.request_api_version;
+        if api.spec.serves(version, versions) {
+            return Ok(Request::new(&api.spec, header, body, frame));
+        }
+        if key == ApiKey::ApiVersions {
+            let (min_version, max_version) = api.spec.advertised(Versions::Stable);
+            let response = ApiVersionsResponse {
+                error_code: ErrorCode::UnsupportedVersion.code(),
+                api_keys: vec![ApiVersion {
+                    api_key: key.key(),
+                    min_version,
+                    max_version,
+                }],
+                ..ApiVersionsResponse::default()
+            };
+            return Err(encode(Head::new(key, 0, header.correlation_id), &response));
+        }
+        Err(Outcome::Close(CloseReason::UnsupportedVersion {
+            api: key.name(),
+            version,
+        }))
     }
+
+    /// Runs the handler of a request on this thread, without forwarding.
+    pub(crate) fn run_here(
+        &self,
+        node: &Arc<Node>,
+        request: Request,
+        connection: &Arc<ConnectionInfo>,
+    ) -> Outcome {
+        let Some(api) = self.get(request.api()) else {
+            return Outcome::Close(CloseReason::UnservedApi(request.api().name()));
+        };
+        let (context, body) = request.into_parts(connection);
+        (api.serve)(node, context, body)
+    }
+}
+
+/// Decodes a request for a caller that responds in place of its handler.
+pub(crate) fn read_body<R: Message>(
+    request: Request,
+    connection: &Arc<ConnectionInfo>,
+) -> Result<(R, RequestContext), Outcome> {
+    let (context, mut body) = request.into_parts(connection);
+    Ok((decode(&mut body, &context)?, context))
+}
+
+/// Runs a handler for a request of this node itself, without encoding anything.
+pub(super) fn call<H: Handler>(
+    node: Arc<Node>,
+    context: RequestContext,
+    request: AnyMessage,
+) -> LocalResponse {
+    Box::pin(async move {
+        let request = request.downcast().expect("an API key has one request type");
+        let mut reply = admit::<H>(&node, &context, *request);
+        loop {
+            reply = match reply {
+                Reply::Now(response) => return Ok(Box::new(response) as AnyMessage),
+                Reply::Later { mut answer, .. } => poll_fn(|context| answer.poll(context)).await,
+                Reply::Blocking(work) => work(),
+                Reply::None => return Err(Unanswered::Failed("the request produced no response".to_owned())),
+                Reply::Close(reason) => return Err(Unanswered::Failed(reason.to_owned())),
+            }
+        }
+    })
 }
 
 /// One API's way from the body's bytes to the outcome.
@@ -367,7 +246,7 @@ fn answer<R: Message>(head: Head, bill: Billed, mut response: R) -> Outcome {
 }
 
 /// Writes the answer to a request that no handler saw.
-pub(super) fn answer_to<R: wire::Request>(context: &RequestContext, response: &R::Response) -> Outcome {
+pub(crate) fn answer_to<R: wire::Request>(context: &RequestContext, response: &R::Response) -> Outcome {
     encode(
         Head::new(R::API_KEY, context.api_version, context.correlation_id),
         response,
@@ -397,13 +276,6 @@ fn encode<R: Message>(head: Head, response: &R) -> Outcome {
     }
 }
 
-fn in_memory(segment: &Segment) -> usize {
-    match segment {
-        Segment::Bytes(bytes) => bytes.len(),
-        Segment::File(_) => 0,
-    }
-}
-
 struct Later<R> {
     head: Head,
     bill: Billed,
@@ -423,18 +295,6 @@ impl<R: Message + Send + 'static> Pending for Later<R> {
 
     fn takes_steps(&self) -> bool {
         self.answer.takes_steps()
-    }
-}
-
-impl fmt::Debug for Outcome {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Outcome::Answer(_) => f.write_str("Answer"),
-            Outcome::Pending(_) => f.write_str("Pending"),
-            Outcome::Blocking(_) => f.write_str("Blocking"),
-            Outcome::Nothing => f.write_str("Nothing"),
-            Outcome::Close(reason) => write!(f, "Close({reason})"),
-        }
     }
 }
 

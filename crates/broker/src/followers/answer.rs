@@ -9,12 +9,11 @@ use replication::{CutRefused, FollowRefused, FollowerPosition, LeadersMarks};
 use storage::EpochEnd;
 use wire::messages::fetch::{FetchResponse, PartitionData};
 
-use super::PartitionKey;
 use super::leader::Leader;
-use super::request;
 use super::thread::{FetcherThread, Link};
-use crate::dispatch::steady_ms;
-use crate::network::LogLimit;
+use super::{PartitionKey, request};
+use crate::clock::steady_ms;
+use crate::log_limit::LogLimit;
 use crate::replicas::{Cut, HostedPartition, Truncations};
 
 /// What ListOffsets is asked for.

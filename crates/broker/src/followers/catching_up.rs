@@ -15,7 +15,7 @@ use super::assignment::FetcherId;
 use super::inbox::Change;
 use super::thread::{FetcherThread, Link};
 use super::{Followers, PartitionKey, request};
-use crate::dispatch::steady_ms;
+use crate::clock::steady_ms;
 use crate::replicas::{HostedPartition, sync_aside};
 
 /// So many partitions are copied at a time: a round costs the leader a look at each, and moves end one after the other.

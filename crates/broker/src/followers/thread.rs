@@ -14,14 +14,13 @@ use transport::{OpenOptions, RequestConnection, RequestError};
 use wire::Request;
 use wire::messages::fetch::{FetchRequest, FetchResponse};
 
-use super::PartitionKey;
-use super::answer;
 use super::catching_up::CatchingUp;
 use super::inbox::{Change, Inbox};
 use super::leader::{Counts, Leader};
 use super::request::{self, Follower};
+use super::{PartitionKey, answer};
+use crate::clock::steady_ms;
 use crate::config::ReplicationConfig;
-use crate::dispatch::steady_ms;
 use crate::replicas::{HostedPartition, Replicas, sync_now};
 use crate::secured::Way;
 

@@ -4,24 +4,22 @@ use std::net::{ToSocketAddrs as _, UdpSocket};
 
 use security::Secret;
 
-use super::{FormatError, FormatOptions, IfFormatted, InitialControllers, new_id, scram};
-use crate::StartError;
+use super::{FirstStartError, FormatError, FormatOptions, IfFormatted, InitialControllers, new_id, scram};
 use crate::config::{Address, Given, NodeConfig};
-use crate::controller::FirstStartError;
 
 /// That of the apache/kafka image: nodes without `CLUSTER_ID` must still agree.
 const DEFAULT_CLUSTER_ID: &str = "5L6g3nShT-eMCtK--X86sw";
 
 impl Given {
     /// The format that the variables ask for; `None` if they forbid one. A node on ZooKeeper asks it for the cluster id.
-    pub fn format_options(&self, config: &NodeConfig) -> Result<Option<FormatOptions>, StartError> {
+    pub fn format_options(&self, config: &NodeConfig) -> Result<Option<FormatOptions>, FirstStartError> {
         if self.container.skips_format {
             return Ok(None);
         }
         Ok(Some(FormatOptions {
             if_formatted: IfFormatted::Skip,
             initial_controllers: self.initial_controllers(config),
-            scram: self.scram_credentials().map_err(FirstStartError::from)?,
+            scram: self.scram_credentials()?,
             ..FormatOptions::standalone(self.first_cluster_id(config)?)
         }))
     }

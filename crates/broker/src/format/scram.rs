@@ -14,7 +14,7 @@ use security::Secret;
 use security::credential::{ITERATIONS_MAX, ITERATIONS_MIN, ScramMechanism};
 
 use super::FormatError;
-use crate::handlers::users::alter_user_scram_credentials::{checked_iterations, credential};
+use super::credential::{checked_iterations, credential};
 use crate::storage_dirs::random_uuid;
 
 const FORM: &str = "expected SCRAM-SHA-256=[name=NAME,password=PASSWORD], or the same with SCRAM-SHA-512";

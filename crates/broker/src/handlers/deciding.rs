@@ -1,12 +1,11 @@
 //! The way of a request to the controller of this node, and of what it decides back to the client.
 
 use controller::{Context, Decision, Entropy, Mode};
-use model::ErrorCode;
 use tokio::sync::oneshot;
 
 use super::{Refusable, Refusal};
-use crate::controller::ControllerError;
 use crate::dispatch::{Keeps, Node, Reply, steady_ms};
+use crate::metadata::ControllerError;
 
 /// Where it is told what was decided, or why nothing was.
 pub(super) type Decided<D> = oneshot::Receiver<Result<D, ControllerError>>;
@@ -41,16 +40,6 @@ pub(super) fn answer_with<T: Send + 'static, R: Refusable + 'static>(
         Ok(done) => Reply::Now(respond(done)),
         Err(why) => Reply::refused(why),
     })
-}
-
-/// What a client is told when the controller did not carry out a command.
-pub(super) fn controller_code(error: ControllerError) -> ErrorCode {
-    match error {
-        ControllerError::NotController | ControllerError::Stopped => ErrorCode::NotController,
-        ControllerError::TimedOut => ErrorCode::RequestTimedOut,
-        ControllerError::Full => ErrorCode::KafkaStorageError,
-        ControllerError::Broken => ErrorCode::UnknownServerError,
-    }
 }
 
 /// The moment, by the steady clock, until which a client waits; one that does not wait leaves the time to us.

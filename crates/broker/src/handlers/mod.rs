@@ -7,7 +7,6 @@ pub mod configs;
 pub mod data;
 mod deciding;
 pub mod groups;
-mod permissions;
 pub mod quorum;
 mod refusal;
 pub mod sasl;
@@ -20,10 +19,12 @@ pub mod users;
 use std::collections::BTreeSet;
 
 use crate::dispatch::{Api, api};
-pub(crate) use refusal::{Refusable, Refusal};
+pub(crate) use crate::refusal::Refusal;
+pub(crate) use refusal::Refusable;
 
-/// The words that go with CLUSTER_AUTHORIZATION_FAILED.
-const CLUSTER_REFUSED: &str = "Cluster authorization failed.";
+/// Apache Kafka's words for a refusal, where an answer has some.
+const TOPIC_REFUSED: &str = "Topic authorization failed.";
+const GROUP_REFUSED: &str = "Group authorization failed.";
 
 /// Every API, by ascending key.
 pub static APIS: &[Api] = &[

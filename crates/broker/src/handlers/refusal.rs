@@ -1,77 +1,16 @@
-//! Why something is not done, as clients are told: a code, and words where there are any. Most answers, and parts of
-//! answers, say it the same way: in `error_code` and `error_message`, with every other field as it is by default.
+//! Responses, and parts of responses, that report a [`Refusal`] the usual way: in `error_code` and `error_message`, with
+//! every other field at its default.
 
-use controller::{
-    AclError, AlterConfigsError, BrokerError, ElectionError, ProducerIdError, ReassignmentError, ScramError,
-    TopicError, UnregisterControllerError, UpdateFeaturesError,
-};
 use model::ErrorCode;
-use quorum::Unchanged;
-use wire::Str;
 
-use super::CLUSTER_REFUSED;
-use super::deciding::controller_code;
-use crate::controller::ControllerError;
-use crate::coordinators::Unavailable;
 use crate::dispatch::{AnswerFull, Reply};
+use crate::refusal::Refusal;
 
-/// See the module.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Refusal {
-    pub(crate) code: ErrorCode,
-    pub(crate) message: Option<Str>,
-}
-
-impl Refusal {
-    /// For who lacks a right to the cluster.
-    pub(crate) const CLUSTER: Refusal =
-        Refusal::fixed(ErrorCode::ClusterAuthorizationFailed, CLUSTER_REFUSED);
-
-    pub(crate) fn new(code: ErrorCode, why: impl ToString) -> Refusal {
-        let message = Some(why.to_string().into());
-        Refusal { code, message }
-    }
-
-    /// With words that are always the same, and take no memory however often they are said.
-    pub(crate) const fn fixed(code: ErrorCode, why: &'static str) -> Refusal {
-        Refusal {
-            code,
-            message: Some(Str::from_static(why)),
-        }
+impl From<AnswerFull> for Refusal {
+    fn from(why: AnswerFull) -> Refusal {
+        Refusal::new(why.code(), why)
     }
 }
-
-impl From<ErrorCode> for Refusal {
-    fn from(code: ErrorCode) -> Refusal {
-        Refusal { code, message: None }
-    }
-}
-
-impl From<Unavailable> for Refusal {
-    fn from(why: Unavailable) -> Refusal {
-        why.code().into()
-    }
-}
-
-impl From<ControllerError> for Refusal {
-    fn from(why: ControllerError) -> Refusal {
-        Refusal::new(controller_code(why), why)
-    }
-}
-
-/// Errors that know their code, and whose text is for the client.
-macro_rules! worded {
-    ($($error:ty),*) => {$(
-        impl From<$error> for Refusal {
-            fn from(why: $error) -> Refusal {
-                Refusal::new(why.code(), why)
-            }
-        }
-    )*};
-}
-
-worded! { AnswerFull, BrokerError, ProducerIdError, Unchanged, UnregisterControllerError, UpdateFeaturesError }
-worded! { AclError, AlterConfigsError, ElectionError, ReassignmentError, ScramError, TopicError }
 
 /// An answer, or a part of one, that has a place for an error.
 pub(crate) trait Refusable: Sized {

@@ -7,9 +7,11 @@ use bytes::Bytes;
 use security::{Authenticated, Refusal, ServerExchange, ServerStep};
 use tokio::sync::Semaphore;
 
+use super::Logins;
 use super::mechanism::Offered;
-use crate::dispatch::{ConnectionInfo, Node, Proof, now_ms, steady_ms};
+use crate::clock::{now_ms, steady_ms};
 use crate::metrics::LoginEvent;
+use crate::request::{ConnectionInfo, Proof};
 
 /// A longer message takes more than microseconds with any mechanism.
 const INLINE_BYTES_MAX: usize = 4096;
@@ -45,7 +47,7 @@ pub(crate) enum Step {
 
 /// See the module. One that was begun and is dropped without a session counts against its address.
 pub(crate) struct Attempt {
-    node: Arc<Node>,
+    logins: Arc<Logins>,
     connection: Arc<ConnectionInfo>,
     offered: Arc<Offered>,
     workers: Arc<Semaphore>,
@@ -61,17 +63,17 @@ pub(crate) struct Attempt {
 impl Attempt {
     /// `None` where the listener does not offer the mechanism.
     pub(crate) fn begin(
-        node: &Arc<Node>,
+        logins: &Arc<Logins>,
         connection: &Arc<ConnectionInfo>,
         mechanism: &str,
         before: Option<&Session>,
     ) -> Option<Box<Attempt>> {
-        let (offered, workers) = node.logins.offered(&connection.listener.name, mechanism)?;
+        let (offered, workers) = logins.offered(&connection.listener.name, mechanism)?;
         let exchange = offered
             .opened()
-            .and_then(|mechanism| mechanism.exchange(node).ok());
+            .and_then(|mechanism| mechanism.exchange(&logins.accounts).ok());
         Some(Box::new(Attempt {
-            node: node.clone(),
+            logins: logins.clone(),
             connection: connection.clone(),
             offered,
             workers,
@@ -85,7 +87,7 @@ impl Attempt {
     /// Takes the client's next message: at once where that is cheap, else on another thread, when its listener has a worker
     /// free. What ends the connection is held back for `connection.failed.authentication.delay.ms`.
     pub(crate) async fn step(self: Box<Self>, message: Bytes) -> Step {
-        let delay = Duration::from_millis(self.node.config.sasl.failure_delay_ms.unsigned_abs());
+        let delay = Duration::from_millis(self.logins.failure_delay_ms.unsigned_abs());
         let is_costly = self.exchange.as_ref().is_none_or(|exchange| exchange.is_costly());
         let step = if is_costly || message.len() > INLINE_BYTES_MAX {
             let workers = self.workers.clone();
@@ -108,11 +110,11 @@ impl Attempt {
     fn take(mut self: Box<Self>, message: &[u8]) -> Step {
         let (listener, address) = (&self.connection.listener.name, self.connection.peer.ip());
         // A renewal has no deadline: it must not go by users that were taken out since its handshake.
-        let current = self.node.logins.offered(listener, &self.offered.config.name);
+        let current = self.logins.offered(listener, &self.offered.config.name);
         if !current.is_some_and(|(offered, _)| Arc::ptr_eq(&offered, &self.offered)) {
             return self.turn_away("the mechanism was reconfigured during authentication");
         }
-        self.may_guess = self.node.logins.failures.admits(listener, address, steady_ms());
+        self.may_guess = self.logins.failures.admits(listener, address, steady_ms());
         // Who has a session does not lose it to the guesses of a neighbour.
         self.is_owed = self.before.is_some() || self.may_guess;
         if !self.is_owed {
@@ -121,10 +123,11 @@ impl Attempt {
             );
         }
         let exchange = self.exchange.take();
-        let mut exchange = match exchange.map_or_else(|| self.offered.open()?.exchange(&self.node), Ok) {
-            Ok(exchange) => exchange,
-            Err(problem) => return self.turn_away(&problem),
-        };
+        let mut exchange =
+            match exchange.map_or_else(|| self.offered.open()?.exchange(&self.logins.accounts), Ok) {
+                Ok(exchange) => exchange,
+                Err(problem) => return self.turn_away(&problem),
+            };
         let now_ms = now_ms();
         match self
             .check_mechanism()
@@ -183,7 +186,7 @@ impl Attempt {
     }
 
     fn count(&self, event: LoginEvent) {
-        self.node
+        self.logins
             .metrics
             .logins
             .count(&self.connection.listener.name, event);
@@ -191,7 +194,7 @@ impl Attempt {
 
     fn refuse(&self, refusal: Refusal) -> Step {
         failed(
-            &self.node,
+            &self.logins,
             &self.connection,
             &self.offered.config.name,
             &refusal,
@@ -208,7 +211,7 @@ impl Attempt {
     fn turn_away(&self, reason: &str) -> Step {
         self.count(LoginEvent::TurnedAway);
         let mechanism = &self.offered.config.name;
-        warn(&self.node, &self.connection, mechanism, None, reason);
+        warn(&self.logins, &self.connection, mechanism, None, reason);
         Step::TurnedAway
     }
 }
@@ -216,7 +219,7 @@ impl Attempt {
 impl Drop for Attempt {
     fn drop(&mut self) {
         if self.is_owed {
-            self.node.logins.failures.charge(
+            self.logins.failures.charge(
                 &self.connection.listener.name,
                 self.connection.peer.ip(),
                 steady_ms(),
@@ -227,19 +230,20 @@ impl Drop for Attempt {
 
 /// A client has chosen a mechanism that its listener does not offer.
 pub(crate) fn not_offered(
-    node: &Node,
+    logins: &Logins,
     connection: &ConnectionInfo,
     mechanism: &str,
     before: Option<&Session>,
 ) {
-    let (failures, address) = (&node.logins.failures, connection.peer.ip());
+    let (failures, address) = (&logins.failures, connection.peer.ip());
     if failures.admits(&connection.listener.name, address, steady_ms()) {
         failures.charge(&connection.listener.name, address, steady_ms());
         let name: String = mechanism.chars().take(NAME_LETTERS_MAX).collect();
         let refusal = Refusal::openly("the SASL mechanism is not enabled on this listener");
-        failed(node, connection, &name, &refusal, before);
+        failed(logins, connection, &name, &refusal, before);
     } else {
-        node.metrics
+        logins
+            .metrics
             .logins
             .count(&connection.listener.name, LoginEvent::TurnedAway);
     }
@@ -247,7 +251,7 @@ pub(crate) fn not_offered(
 
 /// A login was refused, of a connection that may have had a session: counts it, and tells both logs.
 fn failed(
-    node: &Node,
+    logins: &Logins,
     connection: &ConnectionInfo,
     mechanism: &str,
     refusal: &Refusal,
@@ -255,13 +259,13 @@ fn failed(
 ) {
     let reason = &refusal.reason;
     let event = before.map_or(LoginEvent::Failed, |_| LoginEvent::NotRenewed);
-    node.metrics.logins.count(&connection.listener.name, event);
-    node.audit.authentication_failed(connection, mechanism, reason);
-    warn(node, connection, mechanism, refusal.user.as_deref(), reason);
+    logins.metrics.logins.count(&connection.listener.name, event);
+    logins.audit.authentication_failed(connection, mechanism, reason);
+    warn(logins, connection, mechanism, refusal.user.as_deref(), reason);
 }
 
-fn warn(node: &Node, connection: &ConnectionInfo, mechanism: &str, user: Option<&str>, reason: &str) {
-    if let Some(left_out) = node.logins.log.permit() {
+fn warn(logins: &Logins, connection: &ConnectionInfo, mechanism: &str, user: Option<&str>, reason: &str) {
+    if let Some(left_out) = logins.log.permit() {
         let (peer, listener) = (connection.peer, &connection.listener.name);
         tracing::warn!(%peer, %listener, ?mechanism, user, reason, left_out, "authentication failed");
     }

@@ -8,9 +8,8 @@ use security::credential::ScramMechanism;
 use security::plain::{PLAIN, PlainServer, PlainUsers};
 use security::scram::{Nonce, ScramServer};
 
-use super::accounts::Known;
+use super::accounts::ScramAccounts;
 use crate::config::MechanismConfig;
-use crate::dispatch::Node;
 
 /// A mechanism that is ready for logins.
 pub(super) enum Mechanism {
@@ -42,7 +41,7 @@ impl Mechanism {
     }
 
     /// The server's side of one login. Does not wait.
-    pub(super) fn exchange(&self, node: &Arc<Node>) -> Result<Box<dyn ServerExchange>, String> {
+    pub(super) fn exchange(&self, accounts: &ScramAccounts) -> Result<Box<dyn ServerExchange>, String> {
         Ok(match self {
             Mechanism::Plain(users) => Box::new(PlainServer::new(users.clone())),
             Mechanism::OauthBearer(server) => server.exchange(),
@@ -51,11 +50,7 @@ impl Mechanism {
                 let mut random = [0; 24];
                 getrandom::fill(&mut random)
                     .map_err(|error| format!("cannot get random bytes from the operating system: {error}"))?;
-                Box::new(ScramServer::new(
-                    *mechanism,
-                    Known(node.clone()),
-                    Nonce::new(random),
-                ))
+                Box::new(ScramServer::new(*mechanism, accounts.clone(), Nonce::new(random)))
             }
         })
     }

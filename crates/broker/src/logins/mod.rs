@@ -1,11 +1,12 @@
 //! Logins by SASL: what each listener offers, whom this node knows, and what strangers may use up.
 //!
-//! Knows no request: which frame of a connection is which message of a login is the matter of `dispatch`'s gate.
+//! Knows no request: which frame of a connection is which message of a login is the matter of `service`'s gate.
 
 mod accounts;
 mod attempt;
 mod failures;
 mod mechanism;
+mod token_index;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,13 +14,15 @@ use std::sync::Arc;
 use arc_swap::ArcSwap;
 use tokio::sync::Semaphore;
 
-pub(crate) use self::accounts::EarlyUsers;
-use self::accounts::TokenCredentials;
+pub(crate) use self::accounts::ScramAccounts;
 pub(crate) use self::attempt::{Attempt, Session, Step, not_offered};
 use self::failures::Failures;
 use self::mechanism::Offered;
+pub(crate) use self::token_index::TokenIndex;
+use crate::audit::Audit;
 use crate::config::{MechanismConfig, NodeConfig, SaslConfig};
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
+use crate::metrics::Metrics;
 use crate::running::Reconfigured;
 
 /// The most steps of one listener's logins that take milliseconds at one time; a quarter of the cores where that is less.
@@ -28,8 +31,11 @@ const WORKERS_MAX: usize = 4;
 /// What the logins of a node share.
 pub(crate) struct Logins {
     offers: ArcSwap<Offers>,
-    early_users: EarlyUsers,
-    token_credentials: TokenCredentials,
+    accounts: ScramAccounts,
+    /// `connection.failed.authentication.delay.ms`.
+    failure_delay_ms: i64,
+    metrics: Arc<Metrics>,
+    audit: Arc<Audit>,
     failures: Failures,
     log: LogLimit,
 }
@@ -91,11 +97,19 @@ fn workers() -> Arc<Semaphore> {
 }
 
 impl Logins {
-    pub(crate) fn new(config: &SaslConfig, offers: Offers, early_users: EarlyUsers) -> Logins {
+    pub(crate) fn new(
+        config: &SaslConfig,
+        offers: Offers,
+        accounts: ScramAccounts,
+        metrics: Arc<Metrics>,
+        audit: Arc<Audit>,
+    ) -> Logins {
         Logins {
             offers: ArcSwap::from_pointee(offers),
-            early_users,
-            token_credentials: TokenCredentials::default(),
+            accounts,
+            failure_delay_ms: config.failure_delay_ms,
+            metrics,
+            audit,
             failures: Failures::new(config.failures_a_second),
             log: LogLimit::new(),
         }

@@ -17,9 +17,9 @@ use parking_lot::Mutex;
 use quorum_controller::Committed;
 use tokio::sync::oneshot;
 
+use super::Answer;
 use super::cache::MetadataCache;
 use super::change_log::log_changes;
-use crate::controller::Answer;
 use crate::halt::Halt;
 
 /// How often those act once more who could not before.

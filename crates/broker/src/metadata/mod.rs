@@ -3,10 +3,12 @@
 
 mod cache;
 mod change_log;
+mod commit;
 mod loader;
 pub(crate) mod registration;
 
 pub(crate) use cache::MetadataCache;
+pub(crate) use commit::{Answer, ControllerError};
 #[cfg(test)]
 pub(crate) use loader::Listener;
 pub(crate) use loader::{Listeners, Loader};

@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use metadata::Image;
-use metadata::image::{ConfigKind, LevelRange, REPLICATION, SupportedFeatures, runs, written_features};
+use metadata::image::{LevelRange, REPLICATION, SupportedFeatures, runs, written_features};
 use model::{BrokerEpoch, BrokerId, Uuid};
 use quorum::{Voter, VoterEndpoint};
 use wire::messages::assign_replicas_to_dirs::{
@@ -14,16 +13,8 @@ use wire::messages::assign_replicas_to_dirs::{
 use wire::messages::broker_registration::{BrokerRegistrationRequest, DoubtfulTopic, Listener};
 use wire::messages::controller_registration::ControllerRegistrationRequest;
 
-use crate::config::{Durability, Endpoint, NodeConfig};
-
-/// What a broker says of what it had before this start.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Kept {
-    /// The registration since which all logs but the doubtful ones have everything that ever counted.
-    pub(crate) since: Option<BrokerEpoch>,
-    /// Logs that may lack something.
-    pub(crate) doubtful: Vec<(Uuid, i32)>,
-}
+use crate::config::{Endpoint, NodeConfig};
+use crate::storage_dirs::Kept;
 
 /// The registration of this node as a broker: the addresses clients are told, and what its disks have kept.
 pub(crate) fn broker(
@@ -77,29 +68,6 @@ fn features(config: &NodeConfig) -> SupportedFeatures {
     let mut features = controller::features_of_node(&config.properties);
     features.extend([runs(env!("CARGO_PKG_VERSION"))]);
     features
-}
-
-/// The logs of this node that may lack something after an end that was not in order: all that counted was on stable
-/// storage, but for topics that are acknowledged from the page cache.
-pub(crate) fn doubtful_after_crash(config: &NodeConfig, image: &Image) -> Vec<(Uuid, i32)> {
-    let id = config.node_id;
-    let of_cluster = image.configs.of(ConfigKind::BROKER, "").get("log.durability");
-    let is_durable = |topic: &str| {
-        let set = image.configs.topic(topic).get("durability").or(of_cluster);
-        set.map_or(config.logs.durability == Durability::Fsync, |value| {
-            &**value == "fsync"
-        })
-    };
-    let in_doubt = image.topics.iter().filter(|topic| !is_durable(&topic.name));
-    in_doubt
-        .flat_map(|topic| {
-            let held = topic
-                .partitions
-                .iter()
-                .filter(|(_, partition)| partition.replicas.contains(&id));
-            held.map(|(index, _)| (topic.id, *index)).collect::<Vec<_>>()
-        })
-        .collect()
 }
 
 fn doubtful(all: &[(Uuid, i32)]) -> Vec<DoubtfulTopic> {

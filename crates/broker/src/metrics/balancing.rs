@@ -5,7 +5,6 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use parking_lot::Mutex;
 
 use super::page::Page;
-use crate::dispatch::Node;
 
 /// See the module.
 #[derive(Debug, Default)]
@@ -44,12 +43,7 @@ impl Balancing {
     }
 }
 
-pub(super) fn write(page: &mut Page, node: &Node) {
-    let counts = &node.metrics.balancing;
-    let sync_time = node
-        .broker
-        .get()
-        .and_then(|broker| broker.replicas.sync_time_us());
+pub(crate) fn write(page: &mut Page, counts: &Balancing, sync_time_us: Option<u64>) {
     page.gauge(
         "gracchus_balancer_active",
         "1 on the broker that runs the balancer, 0 on the others.",
@@ -78,6 +72,6 @@ pub(super) fn write(page: &mut Page, node: &Node) {
     page.gauge(
         "gracchus_balancer_sync_microseconds",
         "Recent fsync latency of this broker's slowest log directory; 0 if there are too few samples.",
-        sync_time.unwrap_or(0),
+        sync_time_us.unwrap_or(0),
     );
 }

@@ -26,7 +26,7 @@ impl LogDirMoves {
     }
 }
 
-pub(super) fn write(page: &mut Page, counts: &LogDirMoves) {
+pub(crate) fn write(page: &mut Page, counts: &LogDirMoves) {
     page.gauge(
         "gracchus_log_dir_moves",
         "Replica moves between log directories that are in progress or queued.",

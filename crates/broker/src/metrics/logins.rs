@@ -81,7 +81,7 @@ impl LoginCounts {
     }
 }
 
-pub(super) fn write(page: &mut Page, counts: &LoginCounts) {
+pub(crate) fn write(page: &mut Page, counts: &LoginCounts) {
     let listeners = counts.0.lock().clone();
     for (event, name, help) in FAMILIES {
         let mut family = page.counters(name, help);

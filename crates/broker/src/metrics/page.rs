@@ -14,7 +14,7 @@ const FAMILY_BYTES_MAX: usize = 16 << 20;
 
 /// What a family's values mean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     /// It only rises, but for a restart.
     Counter,
     /// It goes up and down.
@@ -23,7 +23,7 @@ pub(super) enum Kind {
 
 /// A page under way.
 #[derive(Debug, Default)]
-pub(super) struct Page {
+pub(crate) struct Page {
     text: String,
     format: Format,
     /// Samples for which their families had no room.
@@ -32,7 +32,7 @@ pub(super) struct Page {
 
 /// How samples are written.
 #[derive(Debug, Default)]
-pub(super) enum Format {
+pub(crate) enum Format {
     /// For Prometheus.
     #[default]
     Text,
@@ -47,7 +47,7 @@ pub(super) enum Format {
 
 impl Page {
     /// An empty page of that format.
-    pub(super) fn of(format: Format) -> Page {
+    pub(crate) fn of(format: Format) -> Page {
         Page {
             format,
             ..Page::default()
@@ -67,36 +67,36 @@ impl Page {
     }
 
     /// A family with one value.
-    pub(super) fn one(&mut self, name: &'static str, kind: Kind, help: &str, value: impl Display) {
+    pub(crate) fn one(&mut self, name: &'static str, kind: Kind, help: &str, value: impl Display) {
         self.family(name, kind, help).add(&[], value);
     }
 
     /// One value that goes up and down.
-    pub(super) fn gauge(&mut self, name: &'static str, help: &str, value: impl Display) {
+    pub(crate) fn gauge(&mut self, name: &'static str, help: &str, value: impl Display) {
         self.one(name, Kind::Gauge, help, value);
     }
 
     /// One value that only rises.
-    pub(super) fn counter(&mut self, name: &'static str, help: &str, count: &AtomicU64) {
+    pub(crate) fn counter(&mut self, name: &'static str, help: &str, count: &AtomicU64) {
         self.one(name, Kind::Counter, help, count.load(Ordering::Relaxed));
     }
 
     /// Begins a family of values that go up and down.
-    pub(super) fn gauges(&mut self, name: &'static str, help: &str) -> Family<'_> {
+    pub(crate) fn gauges(&mut self, name: &'static str, help: &str) -> Family<'_> {
         self.family(name, Kind::Gauge, help)
     }
 
     /// Begins a family of values that only rise.
-    pub(super) fn counters(&mut self, name: &'static str, help: &str) -> Family<'_> {
+    pub(crate) fn counters(&mut self, name: &'static str, help: &str) -> Family<'_> {
         self.family(name, Kind::Counter, help)
     }
 
     /// How many samples are missing so far.
-    pub(super) fn left_out(&self) -> u64 {
+    pub(crate) fn left_out(&self) -> u64 {
         self.left_out
     }
 
-    pub(super) fn finish(mut self) -> String {
+    pub(crate) fn finish(mut self) -> String {
         if matches!(self.format, Format::Otlp { .. }) && !self.text.is_empty() {
             self.text.push_str(FAMILY_END);
         }
@@ -105,7 +105,7 @@ impl Page {
 }
 
 /// A family; one without samples is left out.
-pub(super) struct Family<'p> {
+pub(crate) struct Family<'p> {
     page: &'p mut Page,
     /// Where it begins in the page.
     start: usize,
@@ -117,7 +117,7 @@ pub(super) struct Family<'p> {
 
 impl Family<'_> {
     /// Adds a sample. Labels with an empty value say nothing, and are kept: a dashboard may select by that.
-    pub(super) fn add(&mut self, labels: &[(&str, &str)], value: impl Display) {
+    pub(crate) fn add(&mut self, labels: &[(&str, &str)], value: impl Display) {
         if self.page.text.len() - self.start >= FAMILY_BYTES_MAX {
             self.page.left_out += 1;
             return;
@@ -190,7 +190,7 @@ impl Family<'_> {
 }
 
 /// An attribute of OTLP.
-pub(super) fn attribute(text: &mut String, key: &str, value: &str) -> fmt::Result {
+pub(crate) fn attribute(text: &mut String, key: &str, value: &str) -> fmt::Result {
     write!(text, "{{\"key\":\"{key}\",\"value\":{{\"stringValue\":")?;
     quote_json(text, value)?;
     text.push_str("}}");

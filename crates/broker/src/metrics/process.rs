@@ -4,7 +4,7 @@ use std::fs;
 
 use super::page::{Kind, Page};
 
-pub(super) fn write(page: &mut Page) {
+pub(crate) fn write(page: &mut Page) {
     if let Some(us) = cpu_us() {
         page.one(
             "process_cpu_seconds_total",
@@ -46,17 +46,17 @@ pub(super) fn write(page: &mut Page) {
 }
 
 /// The CPU time of all threads, in microseconds.
-pub(super) fn cpu_us() -> Option<u64> {
+pub(crate) fn cpu_us() -> Option<u64> {
     let spent = cpu_ticks(&fs::read_to_string("/proc/self/stat").ok()?)?;
     Some(spent.saturating_mul(1_000_000) / rustix::param::clock_ticks_per_second().max(1))
 }
 
-pub(super) fn resident_bytes() -> Option<u64> {
+pub(crate) fn resident_bytes() -> Option<u64> {
     Some(number_after(&fs::read_to_string("/proc/self/status").ok()?, "VmRSS:")? * 1024)
 }
 
 /// The CPU time of the threads of this process whose names begin so, in microseconds.
-pub(super) fn cpu_us_of_threads(name: &str) -> u64 {
+pub(crate) fn cpu_us_of_threads(name: &str) -> u64 {
     let ticks = rustix::param::clock_ticks_per_second().max(1);
     let Ok(threads) = fs::read_dir("/proc/self/task") else {
         return 0;

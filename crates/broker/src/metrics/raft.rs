@@ -111,7 +111,7 @@ impl LogActivity {
     }
 }
 
-pub(super) fn write(page: &mut Page, raft: &RaftMetrics) {
+pub(crate) fn write(page: &mut Page, raft: &RaftMetrics) {
     let [append_rate, fetch_rate, commit_latency_ms] = raft.log.lock().averages(Instant::now());
     page.gauge(
         "kafka_server_raftmetrics_append_records_rate",

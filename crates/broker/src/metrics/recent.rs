@@ -1,7 +1,6 @@
 //! How things went in the last minute: times of requests, and how much of their time threads were idle.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
@@ -10,7 +9,6 @@ use wire::api::ApiKey;
 use super::page::Page;
 use super::requests::TimesThen;
 use super::{Metrics, process};
-use crate::dispatch::Node;
 
 /// So many looks are kept: a minute of them.
 const LOOKS: usize = 5;
@@ -42,12 +40,12 @@ impl Look {
 
 /// The last looks, the oldest first.
 #[derive(Debug, Default)]
-pub(super) struct Recent {
+pub(crate) struct Recent {
     looks: VecDeque<Look>,
 }
 
 impl Recent {
-    pub(super) fn look(&mut self, metrics: &Metrics) {
+    pub(crate) fn look(&mut self, metrics: &Metrics) {
         if self.looks.len() >= LOOKS {
             self.looks.pop_front();
         }
@@ -55,8 +53,7 @@ impl Recent {
     }
 }
 
-pub(super) fn write(page: &mut Page, node: &Arc<Node>) {
-    let metrics = &node.metrics;
+pub(crate) fn write(page: &mut Page, metrics: &Metrics, network_threads: usize, io_threads: usize) {
     let now = Look::of(metrics);
     let recent = metrics.recent.lock();
     let Some(then) = recent.looks.front() else { return };
@@ -73,13 +70,6 @@ pub(super) fn write(page: &mut Page, node: &Arc<Node>) {
             }
         }
     }
-    let config = node.running.config();
-    let network = &config.network;
-    let of_listeners: usize = config
-        .listeners
-        .iter()
-        .map(|it| config.own_network_threads(it))
-        .sum();
     let elapsed_us = now.at.duration_since(then.at).as_micros() as f64;
     let idle = |busy_us: u64, threads: usize| {
         let share = busy_us as f64 / (elapsed_us * threads.max(1) as f64).max(1.0);
@@ -90,7 +80,7 @@ pub(super) fn write(page: &mut Page, node: &Arc<Node>) {
         "The fraction of the last minute that network threads were idle, from 0 to 1.",
         idle(
             now.network_busy_us.saturating_sub(then.network_busy_us),
-            network.network_threads + of_listeners,
+            network_threads,
         ),
     );
     page.gauge(
@@ -98,7 +88,7 @@ pub(super) fn write(page: &mut Page, node: &Arc<Node>) {
         "The fraction of the last minute that request handler threads were idle, from 0 to 1.",
         idle(
             now.handlers_busy_us.saturating_sub(then.handlers_busy_us),
-            network.io_threads,
+            io_threads,
         ),
     );
 }

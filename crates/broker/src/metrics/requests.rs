@@ -15,14 +15,14 @@ const KEYS: usize = 96;
 
 /// Times of the requests of one API.
 #[derive(Debug, Default)]
-pub(super) struct Times {
+pub(crate) struct Times {
     buckets: [AtomicU64; BUCKETS],
     total_us: AtomicU64,
 }
 
 /// The same at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct TimesThen([u64; BUCKETS]);
+pub(crate) struct TimesThen([u64; BUCKETS]);
 
 /// Every API's.
 #[derive(Debug)]
@@ -51,13 +51,13 @@ impl Requests {
         }
     }
 
-    pub(super) fn of(&self, api: ApiKey) -> Option<&Times> {
+    pub(crate) fn of(&self, api: ApiKey) -> Option<&Times> {
         self.by_key.get(usize::from(api.key().cast_unsigned()))
     }
 }
 
 impl Times {
-    pub(super) fn now(&self) -> TimesThen {
+    pub(crate) fn now(&self) -> TimesThen {
         TimesThen(
             self.buckets
                 .each_ref()
@@ -67,12 +67,12 @@ impl Times {
 }
 
 impl TimesThen {
-    pub(super) fn count(&self) -> u64 {
+    pub(crate) fn count(&self) -> u64 {
         self.0.iter().sum()
     }
 
     /// What came since an earlier moment.
-    pub(super) fn since(&self, earlier: &TimesThen) -> TimesThen {
+    pub(crate) fn since(&self, earlier: &TimesThen) -> TimesThen {
         let mut since = self.clone();
         for (now, then) in since.0.iter_mut().zip(&earlier.0) {
             *now = now.saturating_sub(*then);
@@ -81,7 +81,7 @@ impl TimesThen {
     }
 
     /// The time that this share of them was done in, in milliseconds: reckoned evenly within a power of two.
-    pub(super) fn quantile_ms(&self, share: f64) -> Option<f64> {
+    pub(crate) fn quantile_ms(&self, share: f64) -> Option<f64> {
         let count = self.count();
         if count == 0 {
             return None;
@@ -116,7 +116,7 @@ impl ProduceTimes {
     }
 }
 
-pub(super) fn write(page: &mut Page, metrics: &Metrics) {
+pub(crate) fn write(page: &mut Page, metrics: &Metrics) {
     let answered = || {
         ApiKey::ALL.iter().filter_map(|api| {
             let times = metrics.requests.of(*api)?;

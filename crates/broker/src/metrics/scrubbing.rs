@@ -19,7 +19,7 @@ pub struct Scrubbing {
     pub damaged: AtomicU64,
 }
 
-pub(super) fn write(page: &mut Page, counts: &Scrubbing) {
+pub(crate) fn write(page: &mut Page, counts: &Scrubbing) {
     page.counter(
         "gracchus_scrubber_checked_bytes_total",
         "Bytes of closed segments that the scrubber verified.",

@@ -6,7 +6,7 @@ use storage::Appended;
 
 /// What is counted.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Flow {
+pub(crate) enum Flow {
     RecordsIn,
     BytesIn,
     ReplicatedBytesIn,
@@ -83,11 +83,11 @@ impl Traffic {
 }
 
 impl TrafficThen {
-    pub(super) fn of(&self, flow: Flow) -> u64 {
+    pub(crate) fn of(&self, flow: Flow) -> u64 {
         self.0[flow as usize]
     }
 
-    pub(super) fn and(self, other: TrafficThen) -> TrafficThen {
+    pub(crate) fn and(self, other: TrafficThen) -> TrafficThen {
         TrafficThen(std::array::from_fn(|flow| self.0[flow] + other.0[flow]))
     }
 }

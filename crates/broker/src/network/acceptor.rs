@@ -17,11 +17,11 @@ use transport::TcpOptions;
 use super::connection::Accepted;
 use super::handshakes::Handshakes;
 use super::limits::{ListenerLimits, Refused};
-use super::log_limit::LogLimit;
 use super::processors::Processors;
 use super::server::{Bound, bind_one};
 use crate::config::{Listener, NetworkConfig};
-use crate::dispatch::{ApiTable, ConnectionInfo, ListenerInfo};
+use crate::log_limit::LogLimit;
+use crate::request::{ConnectionInfo, ListenerInfo};
 use crate::secured::Secured;
 
 /// The pause when the process or the system has no room for another connection (rule 111).
@@ -43,7 +43,6 @@ pub(super) enum Socket {
 /// A listener's acceptor.
 pub(super) struct Acceptor {
     pub(super) listener: Listener,
-    pub(super) apis: Arc<ApiTable>,
     pub(super) options: TcpOptions,
     pub(super) limits: Arc<ListenerLimits>,
     /// The processors of this listener alone, if it has any.
@@ -177,7 +176,6 @@ impl Acceptor {
             socket,
             tls: None,
             info,
-            apis: self.apis.clone(),
             permit,
         };
         match listener.protocol.has_tls() {

@@ -9,17 +9,15 @@ use tokio::sync::oneshot;
 
 use super::acceptor::{Acceptor, Socket};
 use super::limits::{ConnectionLimits, ListenerLimits};
-use super::log_limit::LogLimit;
 use super::processors::Processors;
 use super::server::tcp_options;
 use crate::config::{Listener, ListenerUse, NodeConfig};
-use crate::dispatch::{Api, ApiTable};
+use crate::log_limit::LogLimit;
 use crate::secured::Secured;
 
 /// See the module.
 pub(super) struct Acceptors {
     used_by: ListenerUse,
-    apis: Arc<ApiTable>,
     limits: Arc<ConnectionLimits>,
     shared: Arc<Processors>,
     secured: Arc<Secured>,
@@ -51,14 +49,12 @@ impl Started {
 impl Acceptors {
     pub(super) fn new(
         used_by: ListenerUse,
-        apis: &'static [Api],
         limits: Arc<ConnectionLimits>,
         shared: Arc<Processors>,
         secured: Arc<Secured>,
     ) -> Acceptors {
         Acceptors {
             used_by,
-            apis: Arc::new(ApiTable::new(apis, used_by)),
             limits,
             shared,
             secured,
@@ -103,7 +99,6 @@ impl Acceptors {
         let own = self.shared.others(now.own_network_threads(listener))?;
         let acceptor = Acceptor {
             listener: listener.clone(),
-            apis: self.apis.clone(),
             options: tcp_options(&now.network),
             limits: limits.clone(),
             own: own.clone(),

@@ -23,12 +23,10 @@ use super::deadlines::{Activity, Deadlines};
 use super::limits::{ByteShare, ConnectionPermit};
 use super::processor::Shared;
 use super::request_queue::{PermitWait, RequestQueue};
+use super::service::SaslGate;
 use super::steps::Bell;
-use crate::config::ListenerUse;
-use crate::dispatch::{
-    ApiTable, CloseReason, ConnectionInfo, Gate, Keeps, Order, Outcome, Pending, Place, Request, parse,
-};
 use crate::metrics::Connected;
+use crate::request::{CloseReason, ConnectionInfo, Keeps, Order, Outcome, Pending, Place, Request};
 
 /// Requests of one connection that may wait for their answers.
 const AWAITED_MAX: usize = 1024;
@@ -45,7 +43,6 @@ pub(super) struct Accepted {
     /// What the handshake on it has agreed on, where its listener has TLS.
     pub(super) tls: Option<transport::tls::Session>,
     pub(super) info: Arc<ConnectionInfo>,
-    pub(super) apis: Arc<ApiTable>,
     pub(super) permit: ConnectionPermit,
 }
 
@@ -128,9 +125,8 @@ impl Step {
 pub(super) struct Connection {
     framed: FramedConnection,
     info: Arc<ConnectionInfo>,
-    apis: Arc<ApiTable>,
     /// There where the listener has SASL.
-    gate: Option<Box<Gate>>,
+    gate: Option<Box<dyn SaslGate>>,
     shared: Rc<Shared>,
     /// Started requests whose answers have not left, in order.
     awaited: VecDeque<Awaited>,
@@ -149,12 +145,11 @@ pub(super) struct Connection {
 impl Connection {
     pub(super) fn new(accepted: Accepted, shared: Rc<Shared>) -> std::io::Result<Connection> {
         let socket = tokio::net::TcpStream::from_std(accepted.socket)?;
-        let connected = shared.node.metrics.connected(&accepted.info.listener.name);
+        let connected = shared.metrics.connected(&accepted.info.listener.name);
         Ok(Connection {
             framed: FramedConnection::new(socket, shared.settings.frame_max).secured(accepted.tls),
-            gate: Gate::of(&shared.node, &accepted.info),
+            gate: shared.service.gate(&accepted.info),
             info: accepted.info,
-            apis: accepted.apis,
             awaited: VecDeque::new(),
             awaited_bytes: 0,
             held_back: None,
@@ -270,8 +265,8 @@ impl Connection {
                     self.deadlines.request_received(now);
                     let bytes = frame.len();
                     let admitted = match &mut self.gate {
-                        None => parse(&self.apis, self.shared.node.config.network.versions, frame),
-                        Some(gate) => gate.admit(&self.apis, &self.info, frame),
+                        None => self.shared.service.parse(frame),
+                        Some(gate) => gate.admit(&self.info, frame),
                     };
                     match admitted {
                         Ok(request) => (request, bytes),
@@ -349,18 +344,24 @@ impl Connection {
     }
 
     fn start(&self, request: Request, now: Instant) -> Outcome {
-        let (node, info) = (&self.shared.node, &self.info);
+        let (service, info) = (&self.shared.service, &self.info);
         match request.place() {
-            Place::Inline => request.run(node, info),
-            Place::RequestHandler => request.defer(node, info),
-            Place::InlineWhileFast if self.shared.writes_are_slow(now) => request.defer(node, info),
+            Place::Inline => service.run(request, info),
+            Place::RequestHandler => self.defer(request),
+            Place::InlineWhileFast if self.shared.writes_are_slow(now) => self.defer(request),
             Place::InlineWhileFast => {
                 let start = Instant::now();
-                let outcome = request.run(node, info);
+                let outcome = service.run(request, info);
                 self.shared.write_took(start, start.elapsed());
                 outcome
             }
         }
+    }
+
+    /// Leaves a request to a request handler thread.
+    fn defer(&self, request: Request) -> Outcome {
+        let (service, info) = (self.shared.service.clone(), self.info.clone());
+        Outcome::Blocking(Box::new(move || service.run(request, &info)))
     }
 
     fn await_outcome(&mut self, outcome: Outcome, bytes: usize, order: Order, timed: Option<Timed>) {
@@ -408,7 +409,7 @@ impl Connection {
 
     fn enqueue(&mut self, mut frame: Vec<Segment>, timed: Option<Timed>) {
         if let Some(Timed { api, since, .. }) = timed {
-            self.shared.node.metrics.requests.answered(api, since.elapsed());
+            self.shared.metrics.requests.answered(api, since.elapsed());
         }
         read_small(&mut frame);
         self.framed.enqueue(frame);
@@ -600,7 +601,7 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         self.shared.leave(self.info.id);
-        if self.info.listener.used_by == ListenerUse::Broker && *self.shared.node.withdrawn.borrow() {
+        if self.shared.is_withdrawn() {
             self.framed.reset_on_drop();
         }
         if std::thread::panicking() {

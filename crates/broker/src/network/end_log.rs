@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use transport::{ConnectionError, ForeignProtocol};
 
 use super::connection::End;
-use super::log_limit::LogLimit;
-use crate::dispatch::{CloseReason, ConnectionInfo};
+use crate::log_limit::LogLimit;
+use crate::request::{CloseReason, ConnectionInfo};
 
 /// One limit for each kind of line, over all connections.
 #[derive(Debug, Default)]

@@ -16,9 +16,9 @@ use tokio::sync::{mpsc, oneshot};
 use transport::tls::HandshakeError;
 
 use super::connection::Accepted;
-use super::log_limit::LogLimit;
-use crate::dispatch::Proof;
+use crate::log_limit::LogLimit;
 use crate::metrics::Metrics;
+use crate::request::Proof;
 use crate::secured::Secured;
 
 /// How long a handshake may take (bad input 6).

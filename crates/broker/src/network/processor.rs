@@ -21,7 +21,8 @@ use super::deadlines::Timeouts;
 use super::end_log::EndLog;
 use super::limits::ByteBudget;
 use super::request_queue::RequestQueue;
-use crate::dispatch::Node;
+use super::service::Service;
+use crate::metrics::Metrics;
 
 /// Accepted connections that wait for their processor to take them over. Few: they wait as long as it is busy, and
 /// another one may not be.
@@ -48,7 +49,8 @@ pub(super) enum Phase {
 /// What all processors are given.
 #[derive(Clone)]
 pub(super) struct Parts {
-    pub(super) node: Arc<Node>,
+    pub(super) service: Arc<dyn Service>,
+    pub(super) metrics: Arc<Metrics>,
     pub(super) settings: Settings,
     pub(super) budget: Arc<ByteBudget>,
     pub(super) queue: RequestQueue,
@@ -69,10 +71,12 @@ pub(super) struct Settings {
 
 /// What the connections of one processor share.
 pub(super) struct Shared {
-    pub(super) node: Arc<Node>,
+    pub(super) service: Arc<dyn Service>,
+    pub(super) metrics: Arc<Metrics>,
     pub(super) settings: Settings,
     pub(super) budget: Arc<ByteBudget>,
     pub(super) queue: RequestQueue,
+    withdrawn: Option<watch::Receiver<bool>>,
     draining: Cell<bool>,
     /// Until when writes are left to request handlers, because the last one inline took long.
     slow_until: Cell<Option<Instant>>,
@@ -86,10 +90,14 @@ impl Shared {
         self.draining.get()
     }
 
+    /// Whether the broker has withdrawn, and resets the connections of this processor.
+    pub(super) fn is_withdrawn(&self) -> bool {
+        self.withdrawn.as_ref().is_some_and(|it| *it.borrow())
+    }
+
     /// Whether writes are left to request handlers at present.
     pub(super) fn writes_are_slow(&self, now: Instant) -> bool {
-        self.slow_until.get().is_some_and(|until| now < until)
-            || self.node.metrics.log_dir_moves.is_switching()
+        self.slow_until.get().is_some_and(|until| now < until) || self.metrics.log_dir_moves.is_switching()
     }
 
     /// Notes how long a write inline took: past its measure the kernel throttles writers, and every connection of this
@@ -205,7 +213,9 @@ async fn run(
 ) {
     let (end_log, mut withdrawn) = (parts.end_log, parts.withdrawn);
     let shared = Rc::new(Shared {
-        node: parts.node,
+        service: parts.service,
+        metrics: parts.metrics,
+        withdrawn: withdrawn.clone(),
         settings: parts.settings,
         budget: parts.budget,
         queue: parts.queue,
@@ -226,7 +236,7 @@ async fn run(
         tokio::select! {
             given = accepted.recv(), if is_given_more => match given {
                 // A reset, as from a broker that is down.
-                Some((accepted, _)) if withdrawn.as_ref().is_some_and(|it| *it.borrow()) => {
+                Some((accepted, _)) if shared.is_withdrawn() => {
                     let _ = rustix::net::sockopt::set_socket_linger(&accepted.socket, Some(Duration::ZERO));
                 }
                 Some((accepted, counted)) => {
@@ -269,11 +279,7 @@ async fn next_withdrawal(withdrawn: &mut Option<watch::Receiver<bool>>) -> Optio
 
 async fn serve(accepted: Accepted, shared: Rc<Shared>, end_log: Arc<EndLog>) {
     let info = accepted.info.clone();
-    let node = &shared.node;
-    let wait = node
-        .quotas
-        .connected(&node.metadata.image().quotas, info.peer.ip());
-    match wait {
+    match shared.service.connection_delay(info.peer.ip()) {
         Some(Duration::ZERO) => {}
         Some(wait) => tokio::time::sleep(wait).await,
         None => return tokio::time::sleep(crate::quotas::CONNECTION_WAIT_MAX).await,
@@ -293,9 +299,9 @@ mod tests {
     use std::sync::atomic::AtomicI64;
 
     use super::*;
-    use crate::config::{ListenerUse, NodeConfig};
-    use crate::dispatch::{ANONYMOUS, ApiTable, ConnectionInfo, ListenerInfo};
+    use crate::config::{ANONYMOUS, ListenerUse, NodeConfig};
     use crate::network::limits::ConnectionLimits;
+    use crate::request::{ConnectionInfo, ListenerInfo};
 
     fn accepted() -> Accepted {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -311,7 +317,7 @@ mod tests {
                 address,
             }),
             principal: ANONYMOUS.into(),
-            proof: crate::dispatch::Proof::None,
+            proof: crate::request::Proof::None,
             software: OnceLock::new(),
             muted_until_ms: AtomicI64::default(),
             lacks_idempotence: false.into(),
@@ -321,7 +327,6 @@ mod tests {
             socket: std::net::TcpStream::connect(address).unwrap(),
             tls: None,
             info: Arc::new(info),
-            apis: Arc::new(ApiTable::new(&[], ListenerUse::Broker)),
             permit: Arc::new(ConnectionLimits::new(&config.network))
                 .take(address.ip())
                 .unwrap(),

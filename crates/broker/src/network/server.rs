@@ -17,9 +17,12 @@ use super::port_holder::PortHolder;
 use super::processor::{Parts, Phase, Settings};
 use super::processors::Processors;
 use super::request_queue::{RequestHandlers, RequestQueue};
+use super::service::Service;
 use crate::config::{Endpoint, Listener, ListenerUse, NetworkConfig, NodeConfig, SecurityProtocol};
-use crate::dispatch::{Api, ListenerInfo, Node};
-use crate::running::Reconfigured;
+use crate::metrics::Metrics;
+use crate::request::ListenerInfo;
+use crate::running::{Reconfigured, Running};
+use crate::secured::Secured;
 
 /// The pause between two looks whether all connections have ended.
 const DRAIN_POLL: Duration = Duration::from_millis(5);
@@ -172,6 +175,18 @@ pub(crate) enum Serves {
 /// Threads for connections, and for requests that may block, where nodes are served: few and small requests.
 const NODES_THREADS: (usize, usize) = (1, 2);
 
+/// The parts of a node that the reactor uses.
+#[derive(Clone, Copy)]
+pub(crate) struct ServerParts<'a> {
+    /// The configuration at startup.
+    pub(crate) config: &'a NodeConfig,
+    pub(crate) running: &'a Running,
+    pub(crate) metrics: &'a Arc<Metrics>,
+    pub(crate) secured: &'a Arc<Secured>,
+    /// Whether the broker has withdrawn because a disk hangs.
+    pub(crate) withdrawn: &'a watch::Sender<bool>,
+}
+
 /// The running reactor.
 pub(crate) struct NetworkServer {
     end_log: Arc<EndLog>,
@@ -209,7 +224,7 @@ impl Reconfigured for Sizes {
 }
 
 impl Serves {
-    fn listeners(self) -> ListenerUse {
+    pub(crate) fn listeners(self) -> ListenerUse {
         match self {
             Serves::Clients => ListenerUse::Broker,
             Serves::Nodes => ListenerUse::Controller,
@@ -229,19 +244,20 @@ impl NetworkServer {
     /// Starts the threads: from now on requests are served.
     pub(crate) fn start(
         mut bound: Vec<Bound>,
-        apis: &'static [Api],
-        node: Arc<Node>,
+        service: Arc<dyn Service>,
+        node: ServerParts<'_>,
         serves: Serves,
     ) -> io::Result<NetworkServer> {
         let now = node.running.config();
         let config = &now.network;
         let (network_threads, io_threads) = serves.threads(config);
         let queue = RequestQueue::new(config.queued_max_requests);
-        let handlers = RequestHandlers::start(queue.clone(), io_threads, &node.metrics)?;
+        let handlers = RequestHandlers::start(queue.clone(), io_threads, node.metrics)?;
         let (phase, phase_receiver) = watch::channel(Phase::Serving);
         let end_log = Arc::<EndLog>::default();
         let parts = Parts {
-            node: node.clone(),
+            service,
+            metrics: node.metrics.clone(),
             settings: Settings {
                 frame_max: config.socket_request_max_bytes,
                 timeouts: Timeouts::new(config),
@@ -260,7 +276,6 @@ impl NetworkServer {
         }));
         let acceptors = Acceptors::new(
             serves.listeners(),
-            apis,
             limits.clone(),
             processors.clone(),
             node.secured.clone(),

@@ -9,7 +9,7 @@ use std::time::Instant;
 use tokio::runtime::Handle;
 
 use super::processor::Shared;
-use crate::dispatch::{Outcome, Pending};
+use crate::request::{Outcome, Pending};
 
 /// Tells whether a request is worth another step. A connection is woken for much else, and none of that is to cost a way to
 /// a request handler and back.

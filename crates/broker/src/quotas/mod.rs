@@ -13,8 +13,9 @@ use std::time::Duration;
 use metadata::Image;
 use metadata::image::ClientQuotas;
 
+use crate::clock::steady_ms;
 use crate::config::QuotasConfig;
-use crate::dispatch::{Charge, RequestContext, steady_ms};
+use crate::request::RequestContext;
 use pace::Paces;
 use rules::{Client, Limit};
 
@@ -177,6 +178,19 @@ pub(crate) struct Used {
     pub(crate) answer_bytes: usize,
     /// Of threads of this broker.
     pub(crate) time: Duration,
+}
+
+/// What a request is charged for, beside the time it takes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Charge {
+    /// Nothing: another node asks.
+    Exempt,
+    /// Its time alone.
+    Time,
+    /// Its own bytes.
+    Produced,
+    /// The bytes of its answer.
+    Fetched,
 }
 
 #[cfg(test)]

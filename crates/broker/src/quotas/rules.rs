@@ -7,7 +7,7 @@ use controller::{CLIENT_ID, IP, USER};
 use metadata::image::{ClientQuotas, QuotaEntity};
 
 use super::Resource;
-use crate::dispatch::RequestContext;
+use crate::request::RequestContext;
 
 /// Whose use is counted together: a user, a client, a client of a user, or an address.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -16,9 +16,9 @@ use storage::{
 use super::Replicas;
 use super::partition::HostedPartition;
 use super::start_log::in_units;
+use crate::clock::now_ms;
 use crate::config::CleanerConfig;
-use crate::dispatch::now_ms;
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
 
 /// How long a log rests that could not be cleaned for want of room, descriptors or memory.
 const REST: Duration = Duration::from_secs(60);

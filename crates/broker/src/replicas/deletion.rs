@@ -8,7 +8,7 @@ use replication::{Deleted, DeletionRefused, LeaderRefusal};
 use super::dir::HostedDir;
 use super::partition::HostedPartition;
 use super::waiting::ProduceToken;
-use crate::dispatch::now_ms;
+use crate::clock::now_ms;
 
 /// The directories whose checkpoint was written since records were deleted, and whether that was possible. Each write looks
 /// at all partitions of its directory.

@@ -25,7 +25,7 @@ use super::syncer::SyncQueue;
 use super::threads::{join_all, spawn};
 use super::waiting::{HostedReplica, Wakes, wake};
 use crate::halt::Halt;
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
 use crate::storage_dirs::OpenedDir;
 
 /// Below this much free space, or a twentieth of a small disk, clients' records are refused: what is left is for

@@ -25,7 +25,8 @@ use super::partition::HostedPartition;
 use super::table::{Hosted, TopicKey, Topics};
 use super::timers::AtStop;
 use super::waiting::WatchToken;
-use crate::dispatch::{Rights, steady_ms};
+use crate::authorization::Rights;
+use crate::clock::steady_ms;
 
 /// How often the idle partitions of a session are held against the rules. Records are never read without that.
 const RECHECK_MS: i64 = 1_000;
@@ -751,8 +752,8 @@ mod tests {
 
     use super::super::FetchParts;
     use super::super::fixture::Fixture;
-    use super::super::tests::commit;
     use super::*;
+    use crate::replicas::fixture::commit;
 
     /// A round that waits for nothing; the one that opens a session asks for `orders-0`.
     fn round(fixture: &Fixture, id: i32, epoch: i32) -> FetchAnswer {

@@ -1,21 +1,23 @@
 //! Replicas on a folder of their own, with metadata made up as the test needs it: no socket, no controller.
 
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
 
+use bytes::Bytes;
 use metadata::{Delta, Image, MetadataRecord};
 use model::{BrokerEpoch, BrokerId, Uuid};
-use storage::{Disk, LogDir, RealDisk};
+use replication::{Accepted, Acks, AppendRefused};
+use storage::{Disk, LogDir, Origin, RealDisk};
 use tempfile::TempDir;
 use wire::internal::metadata_log::{
     ConfigRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord, RemoveTopicRecord,
     TopicRecord,
 };
+use wire::records::BatchBuilder;
 
-use super::{AskController, OpenReplicas, Replicas, ReplicasError};
+use super::{AskController, HostedPartition, OpenReplicas, Replicas, ReplicasError};
+use crate::clock::now_ms;
 use crate::config::NodeConfig;
 use crate::descriptors::Descriptors;
-use crate::dispatch::Reply;
 use crate::halt::Halt;
 use crate::storage_dirs::OpenedDir;
 
@@ -254,29 +256,40 @@ impl Drop for Fixture {
     }
 }
 
-/// The answer that a reply comes to.
-pub(crate) fn answer<R>(mut reply: Reply<R>) -> R {
-    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    loop {
-        reply = match reply {
-            Reply::Now(response) => return response,
-            Reply::Later { mut answer, .. } => {
-                runtime.block_on(std::future::poll_fn(|context| answer.poll(context)))
-            }
-            Reply::Blocking(work) => work(),
-            Reply::None => panic!("no answer"),
-            Reply::Close(why) => panic!("the connection is closed: {why}"),
-        };
-    }
+pub(crate) fn batch(value: &[u8]) -> Bytes {
+    let mut builder = BatchBuilder::new();
+    builder.append(now_ms(), None, Some(value), &[]).unwrap();
+    builder.build().unwrap()
 }
 
-/// Asks once for an answer that is to come, as its connection does when it is woken.
-pub(crate) fn ask_again<R>(reply: Reply<R>) -> Reply<R> {
-    let Reply::Later { mut answer, keeps } = reply else {
-        return reply;
-    };
-    match answer.poll(&mut Context::from_waker(Waker::noop())) {
-        Poll::Ready(reply) => ask_again(reply),
-        Poll::Pending => Reply::Later { answer, keeps },
-    }
+/// Appends one record and waits until it is committed.
+pub(crate) fn commit(partition: &Arc<HostedPartition>, value: &[u8]) -> Accepted {
+    let (sender, receiver) = std::sync::mpsc::channel();
+    let on_commit = move |outcome| sender.send(outcome).unwrap();
+    let accepted = partition
+        .append_internal(&batch(value), Origin::Client, now_ms(), on_commit)
+        .unwrap();
+    let outcome = receiver.recv_timeout(std::time::Duration::from_secs(30)).unwrap();
+    assert_eq!(outcome, replication::ProduceOutcome::Replicated);
+    accepted
+}
+
+pub(crate) fn append(partition: &Arc<HostedPartition>, acks: Acks) -> Result<Accepted, AppendRefused> {
+    append_value(partition, acks, b"x")
+}
+
+/// Has the directory of a partition find that it is full.
+pub(crate) fn run_out_of_room(partition: &HostedPartition) {
+    let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
+    partition.dir().write_failed(partition.topic_partition(), &full);
+}
+
+pub(super) fn append_value(
+    partition: &Arc<HostedPartition>,
+    acks: Acks,
+    value: &[u8],
+) -> Result<Accepted, AppendRefused> {
+    partition.append(&batch(value), Origin::Client, acks, now_ms(), || {
+        panic!("nothing waits here")
+    })
 }

@@ -11,7 +11,7 @@ use super::Replicas;
 use super::log_summary::Burst;
 use super::partition::HostedPartition;
 use super::waiting::{Wakes, wake};
-use crate::dispatch::now_ms;
+use crate::clock::now_ms;
 
 /// Called when more of a followed partition is durable. Must neither wait nor ask for the partition.
 pub(crate) type OnDurable = Arc<dyn Fn() + Send + Sync>;

@@ -20,7 +20,7 @@ use super::log_summary::Burst;
 use super::partition::HostedPartition;
 use super::timers::AtStop;
 use super::waiting::{Wakes, wake};
-use crate::dispatch::steady_ms;
+use crate::clock::steady_ms;
 use crate::metrics::Metrics;
 
 /// Called with what the controller answers, once; `None` when nobody can tell whether it heard.

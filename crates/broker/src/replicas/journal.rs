@@ -14,7 +14,7 @@ use super::follow::Cut;
 use super::partition::HostedPartition;
 use super::syncer::FEW;
 use super::waiting::{Wakes, wake};
-use crate::dispatch::now_ms;
+use crate::clock::now_ms;
 
 /// The size of each of the two files.
 const BYTES: u64 = if cfg!(test) { 1 << 20 } else { 64 << 20 };

@@ -27,9 +27,9 @@ use super::superseded::superseded;
 use super::table::{Hosted, Topics};
 use super::threads::in_parallel;
 use super::{OpenReplicas, ReplicasError};
+use crate::clock::now_ms;
 use crate::config::{Durability, Layers, NodeConfig, TopicConfig};
 use crate::descriptors::Descriptors;
-use crate::dispatch::now_ms;
 use crate::storage_dirs::OpenedDir;
 
 /// What an unclean start may read of a directory that it would not have to, in equal shares (`docs/design/storage.md`).
@@ -532,8 +532,8 @@ mod tests {
 
     use super::super::fixture::Fixture;
     use super::super::syncer::sync_now;
-    use super::super::tests::append_value;
     use super::Descriptors;
+    use crate::replicas::fixture::append_value;
 
     /// A node that was stopped with a record in `orders-0` and in `other-0`, and the folder of the first.
     fn stopped() -> (Fixture, PathBuf) {
@@ -553,7 +553,7 @@ mod tests {
     fn a_linked_partition_is_served_and_is_offline_while_the_target_is_missing() {
         let (mut fixture, folder) = stopped();
         fixture.open().unwrap();
-        super::super::tests::commit(&fixture.replicas().partition("orders", 0).unwrap(), b"kept");
+        crate::replicas::fixture::commit(&fixture.replicas().partition("orders", 0).unwrap(), b"kept");
         fixture.close();
         let [target, away] = ["target", "away"].map(|name| fixture.dir.path().join(name));
         std::fs::rename(&folder, &away).unwrap();
@@ -745,7 +745,7 @@ mod tests {
     fn that_a_log_lacks_records_is_known_until_the_controller_was_told() {
         let mut fixture = Fixture::new();
         let topic_id = fixture.topic("orders", 1, &[]);
-        super::super::tests::commit(&fixture.replicas().partition("orders", 0).unwrap(), b"x");
+        crate::replicas::fixture::commit(&fixture.replicas().partition("orders", 0).unwrap(), b"x");
         fixture.close();
         std::fs::write(
             fixture.dir.path().join("data/orders-0/00000000000000000000.log"),

@@ -21,6 +21,7 @@ mod in_sync;
 mod journal;
 mod load;
 mod log_summary;
+mod monitor;
 mod moving;
 mod open_transactions;
 mod partition;
@@ -49,7 +50,7 @@ mod waiting;
 #[cfg(test)]
 pub(crate) mod fixture;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -78,6 +79,7 @@ pub(crate) use follow::{Cut, Truncations};
 #[cfg(test)]
 pub(crate) use in_sync::AlterPartitionAnswered;
 pub(crate) use in_sync::AskController;
+pub(crate) use monitor::DiskMonitor;
 pub(crate) use moving::{FutureContent, MoveRefused};
 pub(crate) use open_transactions::{Sighting, TransactionOrigin};
 pub(crate) use partition::{Figures, HostedPartition};
@@ -88,18 +90,19 @@ pub use schema_ids::AskRegistry;
 pub(crate) use schema_ids::{SchemaId, SchemaIds};
 pub(crate) use sharing::{OutlineAsked, Watching};
 pub(crate) use skipped::Sequence;
+pub(crate) use start_log::Opening;
 pub(crate) use syncer::{sync_aside, sync_now};
 pub(crate) use table::{Hosted, HostedTopic, TopicKey, Topics};
 pub(crate) use threads::{join_all, spawn_as};
 pub(crate) use throttles::configured_partitions;
 pub(crate) use waiting::ProduceToken;
 
+use crate::authorization::Rights;
+use crate::clock::now_ms;
 use crate::config::NodeConfig;
 use crate::descriptors::Descriptors;
-use crate::dispatch::{Rights, now_ms};
 use crate::halt::Halt;
 use crate::metrics::Metrics;
-use crate::probes::Opening;
 use crate::running::Reconfigured;
 use crate::storage_dirs::OpenedDir;
 pub(crate) use deletion::NotedStarts;

@@ -14,7 +14,7 @@ use storage::OpenTransaction;
 
 use super::attempts::Asking;
 use super::partition::HostedPartition;
-use crate::dispatch::{now_ms, steady_ms};
+use crate::clock::{now_ms, steady_ms};
 
 pub(super) type Origins = BTreeMap<ProducerId, TransactionOrigin>;
 

@@ -25,8 +25,8 @@ use super::scrubber::Rereads;
 use super::skipped::Skipped;
 use super::syncer::SyncNeed;
 use super::waiting::{HostedReplica, ProduceToken, Wakes, WatchToken, wake};
+use crate::clock::steady_ms;
 use crate::config::TopicConfig;
-use crate::dispatch::steady_ms;
 use crate::metrics::{Traffic, TrafficThen};
 
 /// So many appended bytes count as certainly in the page cache.

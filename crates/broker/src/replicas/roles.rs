@@ -19,8 +19,8 @@ use super::partition::HostedPartition;
 use super::syncer::sync_now;
 use super::table::Hosted;
 use super::threads::in_parallel;
+use crate::clock::now_ms;
 use crate::config::TopicConfig;
-use crate::dispatch::now_ms;
 
 /// So many partitions are made at a time: each waits for a few syncs, which the disk merges.
 const PARALLEL: usize = 8;

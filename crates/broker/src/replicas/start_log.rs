@@ -1,5 +1,6 @@
 //! What a start says of the log directories: a line each, and one for what is not served.
 
+use std::sync::atomic::AtomicUsize;
 use std::time::Duration;
 
 use model::counted;
@@ -76,6 +77,13 @@ impl Replicas {
         let named = offline.join(", ");
         tracing::error!("offline replicas on this broker: {named}{more}; requests for them are rejected");
     }
+}
+
+/// How many of the logs that a start found are open.
+#[derive(Debug, Default)]
+pub(crate) struct Opening {
+    pub(crate) found: AtomicUsize,
+    pub(crate) opened: AtomicUsize,
 }
 
 #[cfg(test)]

@@ -66,8 +66,8 @@ mod tests {
     use replication::Acks;
 
     use super::super::fixture::Fixture;
-    use super::super::tests::append;
     use super::*;
+    use crate::replicas::fixture::append;
 
     #[test]
     fn a_disk_whose_sync_never_ends_is_slow() {

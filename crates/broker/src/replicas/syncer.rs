@@ -329,7 +329,8 @@ mod tests {
         dir.free_descriptors();
         assert!(dir.spare_descriptor.lock().is_some());
         for _ in 0..2 {
-            super::super::tests::append_value(&orders, replication::Acks::Leader, &[7; 800_000]).unwrap();
+            crate::replicas::fixture::append_value(&orders, replication::Acks::Leader, &[7; 800_000])
+                .unwrap();
         }
         let holds_files = || orders.with(|replica, _| replica.log().holds_files());
         assert_eq!(holds_files(), Some(true));

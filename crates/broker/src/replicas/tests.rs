@@ -1,35 +1,16 @@
 //! Replicas as a whole, on a real disk: what becomes of metadata, of a stop, of a kill, of a failing directory.
 
-use bytes::Bytes;
 use metadata::image::DIRECTORY_UNASSIGNED;
 use model::{ErrorCode, Offset, Uuid};
-use replication::{Accepted, Acks, AppendRefused, FetchRefused};
+use replication::{Acks, FetchRefused};
 use storage::{Origin, ReadError, SimDisk, SimFaults};
-use wire::records::{BatchBuilder, batches};
+use wire::records::batches;
 
-use super::fixture::Fixture;
+use super::fixture::{Fixture, append, append_value, batch, commit};
 use super::*;
-
-pub(crate) fn batch(value: &[u8]) -> Bytes {
-    let mut builder = BatchBuilder::new();
-    builder.append(now_ms(), None, Some(value), &[]).unwrap();
-    builder.build().unwrap()
-}
 
 fn partition(fixture: &Fixture, topic: &str, index: i32) -> Arc<HostedPartition> {
     fixture.replicas().partition(topic, index).unwrap()
-}
-
-/// Appends one record and waits until it is committed.
-pub(crate) fn commit(partition: &Arc<HostedPartition>, value: &[u8]) -> Accepted {
-    let (sender, receiver) = std::sync::mpsc::channel();
-    let on_commit = move |outcome| sender.send(outcome).unwrap();
-    let accepted = partition
-        .append_internal(&batch(value), Origin::Client, now_ms(), on_commit)
-        .unwrap();
-    let outcome = receiver.recv_timeout(std::time::Duration::from_secs(30)).unwrap();
-    assert_eq!(outcome, replication::ProduceOutcome::Replicated);
-    accepted
 }
 
 /// All values of a partition.
@@ -45,26 +26,6 @@ fn values(partition: &HostedPartition) -> Vec<Vec<u8>> {
     all.flatten()
         .map(|record| record.unwrap().value.unwrap().to_vec())
         .collect()
-}
-
-pub(crate) fn append(partition: &Arc<HostedPartition>, acks: Acks) -> Result<Accepted, AppendRefused> {
-    append_value(partition, acks, b"x")
-}
-
-/// Has the directory of a partition find that it is full.
-pub(crate) fn run_out_of_room(partition: &HostedPartition) {
-    let full = std::io::Error::from(std::io::ErrorKind::StorageFull);
-    partition.dir().write_failed(partition.topic_partition(), &full);
-}
-
-pub(super) fn append_value(
-    partition: &Arc<HostedPartition>,
-    acks: Acks,
-    value: &[u8],
-) -> Result<Accepted, AppendRefused> {
-    partition.append(&batch(value), Origin::Client, acks, now_ms(), || {
-        panic!("nothing waits here")
-    })
 }
 
 #[test]

@@ -18,8 +18,8 @@ use replication::{
 use storage::FirstBatch;
 
 use super::partition::HostedPartition;
+use crate::clock::steady_ms;
 use crate::config::NodeConfig;
-use crate::dispatch::steady_ms;
 use crate::metrics::{Metrics, ProduceTimes};
 
 /// So long after the last move its new epochs may still be on their way to somebody, or the next move begins.

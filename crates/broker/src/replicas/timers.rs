@@ -9,7 +9,7 @@ use replication::{DeadlineKey, Deadlines};
 use tokio::sync::oneshot;
 
 use super::threads::spawn;
-use crate::dispatch::steady_ms;
+use crate::clock::steady_ms;
 use crate::halt::Halt;
 
 /// What to do when a time has come.

@@ -16,8 +16,8 @@ use super::dir::HostedDir;
 use super::partition::HostedPartition;
 use super::threads::{Stop, spawn};
 use super::waiting::HostedReplica;
+use crate::clock::{now_ms, steady_ms};
 use crate::config::NodeConfig;
-use crate::dispatch::{now_ms, steady_ms};
 use crate::halt::Halt;
 
 /// How often a thread looks at the clock.

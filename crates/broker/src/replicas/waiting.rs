@@ -122,7 +122,7 @@ mod tests {
 
     use super::*;
     use crate::replicas::fixture::Fixture;
-    use crate::replicas::tests::append;
+    use crate::replicas::fixture::append;
 
     fn awaited(partition: &HostedPartition, end: i64) -> Receiver<ProduceOutcome> {
         let (sender, receiver) = channel();

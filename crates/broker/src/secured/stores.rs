@@ -5,8 +5,8 @@ use transport::tls::{Acceptor, Certificate};
 use transport::{Security, SettingError};
 
 use super::principal::Rules;
+use crate::clock::now_ms;
 use crate::config::{Listener, NodeConfig, SecurityProtocol};
-use crate::dispatch::now_ms;
 
 pub(super) const BETWEEN_BROKERS: &str = "sasl.mechanism.inter.broker.protocol";
 const DAY_SECONDS: i64 = 24 * 3600;

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use transport::tls::Trusted;
 
 use super::{Secured, Way};
+use crate::clock::now_ms;
 use crate::config::NodeConfig;
-use crate::dispatch::now_ms;
 
 impl Secured {
     /// For each listener that asks clients for certificates.

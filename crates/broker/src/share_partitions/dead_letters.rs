@@ -17,15 +17,11 @@ use tokio::time::{sleep, timeout};
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
-use super::GroupSettings;
+use super::SharePartitions;
 use super::led::LedShare;
 use super::letter::{Copying, Letters};
-use crate::cluster::{ask_broker, ask_controller};
-use crate::dispatch::Node;
-use crate::handlers::data::produce::Produce;
-use crate::handlers::topics::create_topics::CreateTopics;
+use crate::log_limit::LogLimit;
 use crate::metrics::Metrics;
-use crate::network::LogLimit;
 use crate::peers::Lane;
 
 /// The most letters in one batch.
@@ -65,10 +61,10 @@ struct Target {
 }
 
 /// Writes the letters of a share partition as they become due.
-pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>) -> Infallible {
+pub(super) async fn write_all(all: &Arc<SharePartitions>, share: &Arc<LedShare>) -> Infallible {
     let (mut most, mut pause, mut may_copy) = (LETTERS_MAX, FIRST_PAUSE, true);
     loop {
-        let settings = GroupSettings::of(node, &share.group);
+        let settings = all.settings(&share.group);
         let letters = share.dead_letters(most);
         let Some(topic) = settings.dead_letter_topic.filter(|_| !letters.is_empty()) else {
             if !letters.is_empty() {
@@ -84,7 +80,7 @@ pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>) -> Infall
             false => Copying::Nothing,
         };
         let (group, partition) = (&share.group, share.log.topic_partition());
-        let why = match write(node, share, &topic, letters, copying).await {
+        let why = match write(all, share, &topic, letters, copying).await {
             Ok(()) => {
                 (most, pause, may_copy) = (LETTERS_MAX.min(most * 2), FIRST_PAUSE, true);
                 continue;
@@ -119,13 +115,13 @@ pub(super) async fn write_all(node: &Arc<Node>, share: &Arc<LedShare>) -> Infall
 
 /// Writes as many of them as fit into a batch.
 async fn write(
-    node: &Arc<Node>,
+    all: &Arc<SharePartitions>,
     share: &Arc<LedShare>,
     topic: &Arc<str>,
     letters: Vec<DeadLetter>,
     copying: Copying,
 ) -> Result<(), Unwritten> {
-    let target = target(node, topic, share.id.index).await?;
+    let target = target(all, topic, share.id.index).await?;
     let of = share.clone();
     let composed =
         tokio::task::spawn_blocking(move || Letters::compose(&of.group, &of.log, &letters, copying));
@@ -134,7 +130,7 @@ async fn write(
         offsets,
         without_record,
     } = composed.await.map_err(|error| error.to_string())??;
-    produce(node, target, batch).await?;
+    produce(all, target, batch).await?;
     if without_record > 0
         && let Some(left_out) = GONE.permit()
     {
@@ -144,23 +140,23 @@ async fn write(
              records were deleted or are unreadable");
     }
     let count = offsets.iter().map(|range| range.end.abs_diff(range.start)).sum();
-    Metrics::add(&node.share_partitions().counts.letters, count);
+    Metrics::add(&all.counts.letters, count);
     share.lettered(offsets);
     Ok(())
 }
 
-async fn target(node: &Arc<Node>, name: &Arc<str>, source_index: i32) -> Result<Target, String> {
-    let config = node.running.config().share_partitions.clone();
+async fn target(all: &Arc<SharePartitions>, name: &Arc<str>, source_index: i32) -> Result<Target, String> {
+    let config = all.running.config().share_partitions.clone();
     if !name.starts_with(&config.dead_letter_prefix) {
         let prefix = config.dead_letter_prefix;
         return Err(format!(
             "its name does not start with errors.deadletterqueue.topic.name.prefix={prefix}"
         ));
     }
-    if config.makes_dead_letter_topics && node.metadata.image().topics.by_name(name).is_none() {
-        create(node, name).await?;
+    if config.makes_dead_letter_topics && all.cluster.metadata.image().topics.by_name(name).is_none() {
+        create(all, name).await?;
     }
-    let image = node.metadata.image();
+    let image = all.cluster.metadata.image();
     let topic = image.topics.by_name(name);
     let topic = topic.ok_or_else(|| format!("the topic does not exist; create it with {ENABLED}=true"))?;
     let enabled = image.configs.topic(name).get(ENABLED);
@@ -180,7 +176,7 @@ async fn target(node: &Arc<Node>, name: &Arc<str>, source_index: i32) -> Result<
     })
 }
 
-async fn create(node: &Arc<Node>, name: &Arc<str>) -> Result<(), String> {
+async fn create(all: &Arc<SharePartitions>, name: &Arc<str>) -> Result<(), String> {
     let setting = |(name, value): (&str, &str)| CreatableTopicConfig {
         name: name.into(),
         value: Some(value.into()),
@@ -198,7 +194,7 @@ async fn create(node: &Arc<Node>, name: &Arc<str>) -> Result<(), String> {
         timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
         ..CreateTopicsRequest::default()
     };
-    let answer = ask_controller::<CreateTopics>(node, PATIENCE, |_| request).await;
+    let answer = all.cluster.ask_controller(PATIENCE, |_| request).await;
     for topic in answer
         .map_err(|error| format!("topic creation failed: {error}"))?
         .topics
@@ -210,7 +206,8 @@ async fn create(node: &Arc<Node>, name: &Arc<str>) -> Result<(), String> {
             ));
         }
     }
-    let is_there = node
+    let is_there = all
+        .cluster
         .metadata
         .wait_for(|image| image.topics.by_name(name).is_some());
     // Late is better than never: the next attempt finds it.
@@ -218,7 +215,7 @@ async fn create(node: &Arc<Node>, name: &Arc<str>) -> Result<(), String> {
     Ok(())
 }
 
-async fn produce(node: &Arc<Node>, target: Target, batch: Bytes) -> Result<(), Unwritten> {
+async fn produce(all: &Arc<SharePartitions>, target: Target, batch: Bytes) -> Result<(), Unwritten> {
     let request = ProduceRequest {
         transactional_id: None,
         acks: -1,
@@ -233,8 +230,10 @@ async fn produce(node: &Arc<Node>, target: Target, batch: Bytes) -> Result<(), U
             }],
         }],
     };
-    let answer =
-        ask_broker::<Produce>(node, target.leader, Lane::DeadLetters, 2 * PATIENCE, |_| request).await;
+    let answer = all
+        .cluster
+        .ask_broker(target.leader, Lane::DeadLetters, 2 * PATIENCE, |_| request)
+        .await;
     let answer = answer.map_err(|error| error.to_string())?;
     let partition = answer
         .responses

@@ -10,16 +10,16 @@ use model::ErrorCode;
 use replication::{Isolation, OffsetQuery, OffsetsRefused};
 use share::{SharePartition, StateBatch, StoredState, Write};
 use tokio::time::{sleep, timeout};
+use wire::messages::read_share_group_state::ReadShareGroupStateRequest;
+use wire::messages::write_share_group_state::WriteShareGroupStateRequest;
 
 use super::led::{Chore, LedShare};
-use super::settings::{GroupSettings, beginning};
-use super::{Refusal, dead_letters};
+use super::settings::beginning;
+use super::{Refusal, SharePartitions, dead_letters};
+use crate::clock::steady_ms;
 use crate::coordinators::{StateRefused, ask_one};
-use crate::dispatch::{Node, steady_ms};
-use crate::handlers::share::read_share_group_state::ReadShareGroupState;
-use crate::handlers::share::write_share_group_state::WriteShareGroupState;
+use crate::log_limit::LogLimit;
 use crate::metrics::Metrics;
-use crate::network::LogLimit;
 
 /// After an attempt that failed, and may go well the next time.
 const PAUSE: Duration = Duration::from_millis(200);
@@ -50,59 +50,62 @@ impl Origin {
 static FAILURES: LogLimit = LogLimit::new();
 
 /// Takes a share partition out of the table, however its task ends.
-struct Kept(Arc<Node>, Arc<LedShare>);
+struct Kept(Arc<SharePartitions>, Arc<LedShare>);
 
 impl Drop for Kept {
     fn drop(&mut self) {
-        let Kept(node, share) = self;
-        node.share_partitions().table.lock().remove(share);
+        let Kept(all, share) = self;
+        all.table.lock().remove(share);
         share.end(Refusal::NOT_LEADER);
     }
 }
 
 /// See the module.
-pub(super) async fn keep(node: Arc<Node>, share: Arc<LedShare>) {
-    let _kept = Kept(node.clone(), share.clone());
-    let why = match load(&node, &share).await {
+pub(super) async fn keep(all: Arc<SharePartitions>, share: Arc<LedShare>) {
+    let _kept = Kept(all.clone(), share.clone());
+    let why = match load(&all, &share).await {
         Err(why) => why,
         Ok(origin) => tokio::select! {
-            why = write_changes(&node, &share, origin) => why,
-            never = dead_letters::write_all(&node, &share) => match never {},
+            why = write_changes(&all, &share, origin) => why,
+            never = dead_letters::write_all(&all, &share) => match never {},
         },
     };
     // First, so that who is told and asks again at once finds another one.
-    node.share_partitions().table.lock().remove(&share);
+    all.table.lock().remove(&share);
     share.end(why);
 }
 
 /// Fetches find nothing meanwhile: clients take a missing coordinator for fatal there.
-async fn load(node: &Arc<Node>, share: &Arc<LedShare>) -> Result<Origin, Refusal> {
+async fn load(all: &Arc<SharePartitions>, share: &Arc<LedShare>) -> Result<Origin, Refusal> {
     loop {
         share.check()?;
-        match try_load(node, share).await {
+        match try_load(all, share).await {
             Ok((partition, origin)) => {
                 share.serve(partition);
                 return Ok(origin);
             }
-            Err(why) if may_pass(&why) && node.share_partitions().is_read_by(&share.group) => {
-                sleep(PAUSE).await
-            }
+            Err(why) if may_pass(&why) && all.is_read_by(&share.group) => sleep(PAUSE).await,
             Err(why) => return Err(why),
         }
     }
 }
 
-async fn try_load(node: &Arc<Node>, share: &LedShare) -> Result<(SharePartition, Origin), Refusal> {
-    let (stored, origin) = read(node, share).await?;
+async fn try_load(all: &Arc<SharePartitions>, share: &LedShare) -> Result<(SharePartition, Origin), Refusal> {
+    let (stored, origin) = read(all, share).await?;
     let partition = match stored {
         Some(partition) => partition,
-        None => SharePartition::beginning_at(find_beginning(share, beginning(node, &share.group)).await?),
+        None => SharePartition::beginning_at(
+            find_beginning(share, beginning(&all.cluster.metadata.image(), &share.group)).await?,
+        ),
     };
     Ok((partition, origin))
 }
 
 /// What the coordinator has, unless the group has not begun yet.
-async fn read(node: &Arc<Node>, share: &LedShare) -> Result<(Option<SharePartition>, Origin), Refusal> {
+async fn read(
+    all: &Arc<SharePartitions>,
+    share: &LedShare,
+) -> Result<(Option<SharePartition>, Origin), Refusal> {
     let epochs = share.log.epoch_starts(share.leader_epoch, EPOCHS_REPORTED);
     let epochs = epochs
         .ok_or(Refusal::NOT_LEADER)?
@@ -111,7 +114,11 @@ async fn read(node: &Arc<Node>, share: &LedShare) -> Result<(Option<SharePartiti
             leader_epoch: it.leader_epoch.0,
             start_offset: it.start_offset.0,
         });
-    let receiver = ask_one::<ReadShareGroupState>(node, key(share), (share.leader_epoch.0, epochs.collect()));
+    let receiver = ask_one::<ReadShareGroupStateRequest>(
+        &all.errands,
+        key(share),
+        (share.leader_epoch.0, epochs.collect()),
+    );
     let read = receiver.await.map_err(|_| Refusal::NOT_LEADER)?;
     let state: ShareState = read.map_err(|refused| told(share, "read", refused))?;
     let origin = Origin {
@@ -127,7 +134,7 @@ async fn read(node: &Arc<Node>, share: &LedShare) -> Result<(Option<SharePartiti
         deliveries: batch.delivery_count,
     };
     let batches: Vec<StateBatch> = state.batches.iter().map(batch).collect();
-    let rules = GroupSettings::of(node, &share.group).rules;
+    let rules = all.settings(&share.group).rules;
     Ok((
         Some(SharePartition::load(state.start_offset, &batches, &rules)),
         origin,
@@ -156,15 +163,15 @@ async fn find_beginning(share: &LedShare, query: OffsetQuery) -> Result<i64, Ref
 }
 
 /// Yields why there is no more to write.
-async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, origin: Origin) -> Refusal {
-    let (all, mut checked_ms) = (node.share_partitions(), steady_ms());
+async fn write_changes(all: &Arc<SharePartitions>, share: &Arc<LedShare>, origin: Origin) -> Refusal {
+    let mut checked_ms = steady_ms();
     loop {
         let mut unsure = None;
         // Between two writes, so that the coordinator has all that counts here.
         if share.take_doubt() {
-            match confirm(node, share, origin).await {
+            match confirm(all, share, origin).await {
                 Ok(()) => checked_ms = steady_ms(),
-                Err(why) if may_pass(&why) && is_wanted(node, share) => {
+                Err(why) if may_pass(&why) && is_wanted(all, share) => {
                     unsure = Some(why);
                     sleep(PAUSE).await;
                     share.due.notify_one();
@@ -172,7 +179,7 @@ async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, origin: Origin) 
                 Err(why) => return why,
             }
         }
-        let rules = GroupSettings::of(node, &share.group).rules;
+        let rules = all.settings(&share.group).rules;
         let (chore, expired) = match share.check().and_then(|()| share.chore(&rules)) {
             Ok(next) => next,
             Err(why) => return why,
@@ -183,14 +190,14 @@ async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, origin: Origin) 
                 // Nothing is written into a state that may be another group's.
                 let outcome = match unsure {
                     Some(why) => Err(why),
-                    None => write(node, share, origin, change).await,
+                    None => write(all, share, origin, change).await,
                 };
                 match outcome {
                     Ok(()) => {
                         checked_ms = steady_ms();
                         share.written(id, &Ok(()), &rules);
                     }
-                    Err(why) if may_pass(&why) && is_wanted(node, share) => {
+                    Err(why) if may_pass(&why) && is_wanted(all, share) => {
                         share.written(id, &Err(why), &rules);
                         if !all.is_read_by(&share.group) {
                             share.doubt();
@@ -222,16 +229,16 @@ async fn write_changes(node: &Arc<Node>, share: &Arc<LedShare>, origin: Origin) 
     }
 }
 
-fn is_wanted(node: &Node, share: &LedShare) -> bool {
-    node.share_partitions().is_read_by(&share.group) || !share.dead_letters(1).is_empty()
+fn is_wanted(all: &SharePartitions, share: &LedShare) -> bool {
+    all.is_read_by(&share.group) || !share.dead_letters(1).is_empty()
 }
 
 /// Fails where the state is another than was loaded and written. Epochs alone do not tell: a later group of the same name
 /// counts them anew.
-async fn confirm(node: &Arc<Node>, share: &LedShare, origin: Origin) -> Result<(), Refusal> {
-    let is_same = match node.config.share_groups.keeps_state {
+async fn confirm(all: &Arc<SharePartitions>, share: &LedShare, origin: Origin) -> Result<(), Refusal> {
+    let is_same = match all.cluster.config.share_groups.keeps_state {
         true => {
-            let (stored, now) = read(node, share).await?;
+            let (stored, now) = read(all, share).await?;
             now.may_be(origin) && share.confirm(|it| it.agrees_with(stored.as_ref()))
         }
         false => share.confirm(|_| true),
@@ -240,7 +247,12 @@ async fn confirm(node: &Arc<Node>, share: &LedShare, origin: Origin) -> Result<(
     is_same.then_some(()).ok_or(Refusal::NOT_LEADER)
 }
 
-async fn write(node: &Arc<Node>, share: &LedShare, origin: Origin, write: Write) -> Result<(), Refusal> {
+async fn write(
+    all: &Arc<SharePartitions>,
+    share: &LedShare,
+    origin: Origin,
+    write: Write,
+) -> Result<(), Refusal> {
     let batch = |batch: &StateBatch| coordinator::StateBatch {
         first_offset: batch.offsets.start,
         last_offset: batch.offsets.end - 1,
@@ -254,7 +266,8 @@ async fn write(node: &Arc<Node>, share: &LedShare, origin: Origin, write: Write)
         delivery_complete_count: write.delivery_complete_count,
         batches: write.batches.iter().map(batch).collect(),
     };
-    let receiver = ask_one::<WriteShareGroupState>(node, key(share), (change, origin.group_log_end));
+    let receiver =
+        ask_one::<WriteShareGroupStateRequest>(&all.errands, key(share), (change, origin.group_log_end));
     let written = receiver.await.map_err(|_| Refusal::NOT_LEADER)?;
     written.map_err(|refused| told(share, "written", refused))
 }

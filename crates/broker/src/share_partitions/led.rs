@@ -15,7 +15,7 @@ use tokio::sync::{Notify, oneshot};
 
 use super::Refusal;
 use super::trust::{Came, Trust};
-use crate::dispatch::steady_ms;
+use crate::clock::steady_ms;
 use crate::replicas::HostedPartition;
 
 /// How long a keeper sleeps at most. Shorter than the usual lock, so that a fetch seldom has to wake it.

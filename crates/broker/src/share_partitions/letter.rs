@@ -10,7 +10,7 @@ use replication::FetchRefused;
 use share::{Cause, DeadLetter};
 use wire::records::{BatchBuilder, DecompressionLimit, EntryRecords, HeaderRef, Record, entries};
 
-use crate::dispatch::now_ms;
+use crate::clock::now_ms;
 use crate::replicas::HostedPartition;
 
 /// No letter is added to a batch of this size.

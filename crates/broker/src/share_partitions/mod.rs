@@ -26,14 +26,18 @@ use parking_lot::Mutex;
 use share::{Acknowledgement, Figures, Member, PartitionId, Rules, SessionError, SessionLimits, Sessions};
 use tokio::sync::{Notify, mpsc, watch};
 
-pub(crate) use crate::handlers::Refusal;
+pub(crate) use crate::refusal::Refusal;
 pub(crate) use led::Durable;
 pub(crate) use round::{Delivery, ShareLimits, ShareRound};
 pub(crate) use settings::GroupSettings;
 
-use crate::dispatch::{AtEnd, ConnectionInfo, Node};
+use crate::cluster::ClusterClient;
+use crate::coordinators::ShareErrands;
+use crate::halt::Halt;
 use crate::metrics::Metrics;
-use crate::replicas::{Hosted, HostedPartition};
+use crate::replicas::{Hosted, HostedPartition, Replicas};
+use crate::request::{AtEnd, ConnectionInfo};
+use crate::running::Running;
 use led::LedShare;
 use trust::Came;
 
@@ -45,20 +49,6 @@ pub(crate) const SHARE_PARTITIONS_MAX: usize = 200_000;
 /// The most partitions in one session that this broker has not heard of. They have to stay in it: the broker may be behind,
 /// and clients name a partition once, whatever they are told of it. A session with more is refused, and begun anew.
 pub(crate) const UNKNOWN_PARTITIONS_MAX: usize = 250;
-
-impl Refusal {
-    /// Another broker leads the partition, or this one in another epoch; or there is no such partition.
-    pub(crate) const NOT_LEADER: Refusal = Refusal {
-        code: ErrorCode::NotLeaderOrFollower,
-        message: None,
-    };
-}
-
-impl From<SessionError> for Refusal {
-    fn from(error: SessionError) -> Refusal {
-        Refusal::new(error.code(), error)
-    }
-}
 
 /// A request's right to acquire records. It changes with the next request of its session, and closes with the session.
 pub(crate) type Turn = watch::Receiver<Came>;
@@ -78,6 +68,10 @@ pub(crate) struct Counts {
 
 /// See the module.
 pub(crate) struct SharePartitions {
+    running: Arc<Running>,
+    cluster: Arc<ClusterClient>,
+    replicas: Arc<Replicas>,
+    errands: Arc<ShareErrands>,
     table: Mutex<Table>,
     /// To the thread that keeps them.
     arrivals: mpsc::UnboundedSender<Arc<LedShare>>,
@@ -100,11 +94,16 @@ struct Table {
 pub(crate) struct Arrivals(mpsc::UnboundedReceiver<Arc<LedShare>>);
 
 impl SharePartitions {
-    pub(crate) fn new(max_sessions: usize) -> (Arc<SharePartitions>, Arrivals) {
+    pub(crate) fn new(
+        running: Arc<Running>,
+        cluster: Arc<ClusterClient>,
+        replicas: Arc<Replicas>,
+        errands: Arc<ShareErrands>,
+    ) -> (Arc<SharePartitions>, Arrivals) {
         let (arrivals, arrived) = mpsc::unbounded_channel();
         let table = Table {
             sessions: Sessions::new(SessionLimits {
-                sessions: max_sessions,
+                sessions: cluster.config.share_partitions.max_sessions,
                 partitions: SESSION_PARTITIONS_MAX,
             }),
             groups: BTreeMap::new(),
@@ -113,6 +112,10 @@ impl SharePartitions {
             is_stopping: false,
         };
         let all = SharePartitions {
+            running,
+            cluster,
+            replicas,
+            errands,
             table: Mutex::new(table),
             arrivals,
             stopped: Notify::new(),
@@ -123,26 +126,30 @@ impl SharePartitions {
     }
 
     /// Starts the thread; it ends with [`SharePartitions::stop`].
-    pub(crate) fn start(node: &Arc<Node>, Arrivals(mut arrived): Arrivals) -> std::io::Result<()> {
+    pub(crate) fn start(
+        self: &Arc<Self>,
+        Arrivals(mut arrived): Arrivals,
+        halt: &Arc<Halt>,
+    ) -> std::io::Result<()> {
         const NAME: &str = "share-keeper";
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_time()
             .thread_name("share-reader")
             .max_blocking_threads(2)
             .build()?;
-        let (own, guard) = (node.clone(), node.halt.on_panic(NAME));
+        let (own, guard) = (self.clone(), halt.on_panic(NAME));
         let thread = std::thread::Builder::new().name(NAME.to_owned()).spawn(move || {
             let _guard = guard;
             runtime.block_on(async {
                 loop {
                     tokio::select! {
                         Some(share) = arrived.recv() => drop(tokio::spawn(keeper::keep(own.clone(), share))),
-                        () = own.share_partitions().stopped.notified() => return,
+                        () = own.stopped.notified() => return,
                     }
                 }
             });
         })?;
-        *node.share_partitions().thread.lock() = Some(thread);
+        *self.thread.lock() = Some(thread);
         Ok(())
     }
 
@@ -164,28 +171,31 @@ impl SharePartitions {
 
     /// Opens a session, which ends with its connection at the latest. What the member held in one before, it holds on.
     pub(crate) fn open(
-        node: &Arc<Node>,
+        self: &Arc<Self>,
         member: &Member,
         connection: &ConnectionInfo,
-    ) -> Result<Turn, SessionError> {
+    ) -> Result<Turn, Refusal> {
         connection.at_end.get_or_init(|| {
-            let (node, id) = (Arc::downgrade(node), connection.id);
+            let (all, id) = (Arc::downgrade(self), connection.id);
             AtEnd::new(move || {
-                if let Some(node) = node.upgrade() {
-                    node.share_partitions().disconnected(&node, id);
+                if let Some(all) = all.upgrade() {
+                    all.disconnected(id);
                 }
             })
         });
         let (session, turn) = watch::channel(0);
-        let mut table = node.share_partitions().table.lock();
-        table.sessions.open(member, connection.id, session)?;
+        let mut table = self.table.lock();
+        table
+            .sessions
+            .open(member, connection.id, session)
+            .map_err(session_refusal)?;
         Ok(turn)
     }
 
     /// Takes the next request of a session. A fetch that still waits in it is given up.
-    pub(crate) fn resume(&self, member: &Member, epoch: i32) -> Result<Turn, SessionError> {
+    pub(crate) fn resume(&self, member: &Member, epoch: i32) -> Result<Turn, Refusal> {
         let mut table = self.table.lock();
-        let session = table.sessions.resume(member, epoch)?;
+        let session = table.sessions.resume(member, epoch).map_err(session_refusal)?;
         session.send_modify(|_| {});
         Ok(session.subscribe())
     }
@@ -198,13 +208,13 @@ impl SharePartitions {
         member: &Member,
         added: &BTreeSet<PartitionId>,
         forgotten: &[PartitionId],
-    ) -> Result<Vec<PartitionId>, SessionError> {
+    ) -> Result<Vec<PartitionId>, Refusal> {
         let is_unknown = |id: &&PartitionId| {
             let topic = image.topics.by_id(id.topic_id);
             topic.is_none_or(|topic| topic.partition(id.index).is_none())
         };
         let mut table = self.table.lock();
-        let had = table.sessions.partitions(member)?;
+        let had = table.sessions.partitions(member).map_err(session_refusal)?;
         let new = || added.difference(had);
         if new().any(|id| is_unknown(&id))
             && new()
@@ -213,7 +223,7 @@ impl SharePartitions {
                 .nth(UNKNOWN_PARTITIONS_MAX)
                 .is_some()
         {
-            return Err(SessionError::Full);
+            return Err(session_refusal(SessionError::Full));
         }
         if new().next().is_some() {
             let came = table.last_came + 1;
@@ -221,13 +231,20 @@ impl SharePartitions {
                 share.taken_up(came);
             }
             // Nobody is told: it stays the turn of this request.
-            table.sessions.attached(member)?.send_if_modified(|it| {
-                *it = came;
-                false
-            });
+            table
+                .sessions
+                .attached(member)
+                .map_err(session_refusal)?
+                .send_if_modified(|it| {
+                    *it = came;
+                    false
+                });
             table.last_came = came;
         }
-        table.sessions.change(member, added, forgotten)
+        table
+            .sessions
+            .change(member, added, forgotten)
+            .map_err(session_refusal)
     }
 
     pub(crate) fn has_session(&self, member: &Member) -> bool {
@@ -243,33 +260,32 @@ impl SharePartitions {
         }
     }
 
-    fn disconnected(&self, node: &Node, connection: u64) {
+    fn disconnected(&self, connection: u64) {
         let mut table = self.table.lock();
         for (member, _) in table.sessions.disconnect(connection) {
             Metrics::add(&self.counts.disconnected, 1);
-            table.release(&member, &GroupSettings::of(node, &member.group).rules);
+            table.release(&member, &self.settings(&member.group).rules);
         }
     }
 
     /// Notes what a member says of records. Yields what has to be durable before it is told that this counts.
     pub(crate) fn acknowledge(
-        node: &Node,
+        &self,
         (member, id): (&Member, PartitionId),
         said: &[Acknowledgement],
         rules: &Rules,
     ) -> Result<Option<Durable>, Refusal> {
-        let all = node.share_partitions();
-        let leader_epoch = log_of(node, id)?.led_in().ok_or(Refusal::NOT_LEADER)?;
+        let leader_epoch = log_of(&self.replicas, id)?.led_in().ok_or(Refusal::NOT_LEADER)?;
         if said.is_empty() {
             return Ok(None);
         }
-        let share = all.table.lock().get(&member.group, id).cloned();
+        let share = self.table.lock().get(&member.group, id).cloned();
         let share = share.filter(|share| share.leader_epoch == leader_epoch);
         let durable = share
             .ok_or_else(led::holds_nothing)?
             .acknowledge(&member.id, said, rules)?;
         for Acknowledgement { offsets, verdict } in said {
-            if let Some(count) = all.counts.acknowledged.get(*verdict as usize) {
+            if let Some(count) = self.counts.acknowledged.get(*verdict as usize) {
                 Metrics::add(count, offsets.end.abs_diff(offsets.start));
             }
         }
@@ -277,11 +293,10 @@ impl SharePartitions {
     }
 
     /// What a group has of a partition that is led here; it may still be loading.
-    fn get_or_load(node: &Node, group: &Arc<str>, id: PartitionId) -> Result<Arc<LedShare>, Refusal> {
-        let all = node.share_partitions();
-        let log = log_of(node, id)?;
+    fn get_or_load(&self, group: &Arc<str>, id: PartitionId) -> Result<Arc<LedShare>, Refusal> {
+        let log = log_of(&self.replicas, id)?;
         let leader_epoch = log.led_in().ok_or(Refusal::NOT_LEADER)?;
-        let mut table = all.table.lock();
+        let mut table = self.table.lock();
         match table.get(group, id) {
             _ if table.is_stopping => return Err(Refusal::NOT_LEADER),
             Some(share) if share.leader_epoch >= leader_epoch => return Ok(share.clone()),
@@ -301,7 +316,7 @@ impl SharePartitions {
             .or_default()
             .insert(id, share.clone());
         // The thread ends after `is_stopping` is set.
-        let _ = all.arrivals.send(share.clone());
+        let _ = self.arrivals.send(share.clone());
         Ok(share)
     }
 
@@ -377,8 +392,8 @@ impl Table {
     }
 }
 
-fn log_of(node: &Node, id: PartitionId) -> Result<Arc<HostedPartition>, Refusal> {
-    let topics = node.replicas().topics();
+fn log_of(replicas: &Replicas, id: PartitionId) -> Result<Arc<HostedPartition>, Refusal> {
+    let topics = replicas.topics();
     match topics
         .by_id(id.topic_id)
         .and_then(|topic| topic.partitions.get(&id.index))
@@ -390,4 +405,9 @@ fn log_of(node: &Node, id: PartitionId) -> Result<Arc<HostedPartition>, Refusal>
         )),
         None => Err(Refusal::NOT_LEADER),
     }
+}
+
+/// The error of a share session, as clients are told.
+pub(crate) fn session_refusal(error: SessionError) -> Refusal {
+    Refusal::new(error.code(), error)
 }

@@ -17,7 +17,7 @@ use wire::Records;
 use super::led::LedShare;
 use super::trust::Came;
 use super::{GroupSettings, Refusal, SharePartitions, Turn};
-use crate::dispatch::{Node, steady_ms};
+use crate::clock::steady_ms;
 use crate::replicas::{OutlineAsked, Reads, Watching};
 
 /// The most partitions that a network thread goes through.
@@ -45,7 +45,7 @@ pub(crate) struct Delivery {
 
 /// See the module.
 pub(crate) struct ShareRound {
-    node: Arc<Node>,
+    all: Arc<SharePartitions>,
     settings: GroupSettings,
     /// Its number of records is what is still lacking.
     ask: Ask,
@@ -88,7 +88,7 @@ impl Look {
 impl ShareRound {
     /// Has the share partitions loaded that are not there yet, and may be read.
     pub(crate) fn new(
-        node: &Arc<Node>,
+        all: &Arc<SharePartitions>,
         (group, settings): (&Arc<str>, GroupSettings),
         (ask, limits): (Ask, ShareLimits),
         turn: Turn,
@@ -98,13 +98,13 @@ impl ShareRound {
         let came = *turn.borrow();
         let (mut shares, mut found) = (Vec::new(), Vec::new());
         for id in partitions {
-            match may_read(*id).and_then(|()| SharePartitions::get_or_load(node, group, *id)) {
+            match may_read(*id).and_then(|()| all.get_or_load(group, *id)) {
                 Ok(share) => shares.push(share),
                 Err(why) => found.push((*id, Err(why))),
             }
         }
         ShareRound {
-            node: node.clone(),
+            all: all.clone(),
             settings,
             ask,
             limits,
@@ -139,7 +139,7 @@ impl ShareRound {
             self.acquire_all();
         }
         // Of another leader the client should hear at once; a partition that is gone would have it ask without a pause.
-        let image = self.node.metadata.image();
+        let image = self.all.cluster.metadata.image();
         let ends_wait = |(id, found): &(PartitionId, Result<Delivery, Refusal>)| match found {
             Ok(_) => true,
             Err(why) => {
@@ -157,7 +157,7 @@ impl ShareRound {
         tokio::select! {
             () = self.bell.notified() => {}
             _ = turn.changed() => {}
-            () = self.node.replicas().timers().reached(self.limits.deadline_ms) => {}
+            () = self.all.replicas.timers().reached(self.limits.deadline_ms) => {}
         }
     }
 

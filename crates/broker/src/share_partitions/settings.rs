@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use metadata::Image;
 use metadata::image::ConfigKind;
 use model::config::iso_duration_ms;
 use replication::{Isolation, OffsetQuery};
 use share::Rules;
 
-use crate::dispatch::{Node, now_ms};
+use super::SharePartitions;
+use crate::clock::now_ms;
 
 /// The level of `share.version` that has dead-letter topics (KIP-1191).
 const DEAD_LETTERS_LEVEL: i16 = 2;
@@ -24,10 +26,14 @@ pub(crate) struct GroupSettings {
     pub(super) copies_records: bool,
 }
 
-impl GroupSettings {
-    pub(crate) fn of(node: &Node, group: &str) -> GroupSettings {
-        let (image, usual) = (node.metadata.image(), &node.config.share_partitions);
-        let settings = node.config.overrides_of(&image, group);
+impl SharePartitions {
+    /// The current settings of a share group.
+    pub(crate) fn settings(&self, group: &str) -> GroupSettings {
+        let (image, usual) = (
+            self.cluster.metadata.image(),
+            &self.cluster.config.share_partitions,
+        );
+        let settings = self.cluster.config.overrides_of(&image, group);
         let text = |name: &str| settings.get(name).map(|text| text.trim());
         let is = |name: &str, value: &str| text(name).is_some_and(|text| text.eq_ignore_ascii_case(value));
         let number = |name: &str| text(name)?.parse::<i64>().ok();
@@ -53,8 +59,7 @@ impl GroupSettings {
 }
 
 /// Where a group begins in a partition that it has never read: `share.auto.offset.reset`.
-pub(super) fn beginning(node: &Node, group: &str) -> OffsetQuery {
-    let image = node.metadata.image();
+pub(super) fn beginning(image: &Image, group: &str) -> OffsetQuery {
     let reset = image
         .configs
         .of(ConfigKind::GROUP, group)

@@ -15,8 +15,8 @@ use model::Uuid;
 use parking_lot::Mutex;
 use wire::records::{CodecError, decompress};
 
+use crate::clock::steady_ms;
 use crate::config::NodeConfig;
-use crate::dispatch::steady_ms;
 use instances::Instances;
 pub(crate) use outbox::Outbox;
 pub(crate) use subscriptions::check_patterns;

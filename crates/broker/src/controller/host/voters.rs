@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 
 use super::{Answer, Controller, Held, Reply, Running, Task, Until};
 use crate::controller::clock::quorum_ms;
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
 
 /// When a change is answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -18,7 +18,7 @@ use wire::Str;
 use wire::messages::vote::NodeEndpoint;
 
 use super::generation::{BETWEEN, Generations};
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
 
 /// Who asks, or is asked.
 #[derive(Clone, Debug)]

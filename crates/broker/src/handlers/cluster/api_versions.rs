@@ -81,15 +81,6 @@ fn refusal(node: &Node, context: &RequestContext, request: &Request) -> Option<E
     (is_broker && !is_meant).then_some(ErrorCode::RebootstrapRequired)
 }
 
-/// The answer to a version that is not served, to be written in the layout of version 0.
-pub(crate) fn unsupported_version() -> Response {
-    Response {
-        error_code: ErrorCode::UnsupportedVersion as i16,
-        api_keys: vec![advertised(&ApiVersions::SPEC, Versions::Stable)],
-        ..Response::default()
-    }
-}
-
 fn advertised(spec: &ApiSpec, versions: Versions) -> ApiVersion {
     let (min_version, max_version) = spec.advertised(versions);
     ApiVersion {

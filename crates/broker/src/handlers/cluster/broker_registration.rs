@@ -15,7 +15,7 @@ use wire::messages::broker_registration::{
 
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::deciding::outcome;
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
 
 static REFUSALS: LogLimit = LogLimit::new();
 

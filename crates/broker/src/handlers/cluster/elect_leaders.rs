@@ -13,7 +13,8 @@ use wire::messages::elect_leaders::{
 
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::Refusable;
-use crate::handlers::deciding::{controller_code, deadline_ms, submit};
+use crate::handlers::deciding::{deadline_ms, submit};
+use crate::refusal::controller_code;
 
 /// What the answer for a partition takes, but for its topic's name, which an error repeats.
 const ROW_BYTES: usize = 200;

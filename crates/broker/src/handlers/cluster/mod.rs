@@ -12,8 +12,6 @@ pub mod describe_cluster;
 pub mod elect_leaders;
 mod features;
 pub mod list_partition_reassignments;
-#[cfg(test)]
-mod tests;
 pub mod unregister_broker;
 pub mod unregister_controller;
 pub mod update_features;

@@ -10,10 +10,10 @@ use wire::messages::unregister_controller::{
     UnregisterControllerRequest as Request, UnregisterControllerResponse as Response,
 };
 
-use crate::controller::ControllerError;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::deciding::outcome;
 use crate::handlers::{Refusable, Refusal};
+use crate::metadata::ControllerError;
 
 /// The handler.
 pub struct UnregisterController;

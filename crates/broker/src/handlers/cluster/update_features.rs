@@ -17,11 +17,12 @@ use wire::messages::update_features::{
     UpdateFeaturesResponse as Response,
 };
 
-use crate::controller::{Ack, ControllerError};
+use crate::controller::Ack;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::deciding::{Decided, deadline_ms, mode, outcome, submit};
 use crate::handlers::quorum::voters;
 use crate::handlers::{Refusable, Refusal};
+use crate::metadata::ControllerError;
 
 /// The handler.
 pub struct UpdateFeatures;

@@ -6,18 +6,19 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use controller::{AlterConfigs, Amendment, ConfigChange, ConfigOperation, Mode, alter_configs};
 use metadata::Image;
 use metadata::image::ConfigKind;
-use model::ErrorCode;
 use model::acl::Operation;
 use model::config::Reach;
+use model::{ErrorCode, Uuid};
+use tokio::time::timeout;
 use wire::Request;
 use wire::messages::alter_configs::AlterConfigsResourceResponse as Answered;
 
 use super::{BROKER_LOGGER, authorize, wrong};
-use crate::cluster::{cordons_known, forward_rest};
 use crate::config::{ListenerUse, PER_IP_LIMITS, check_dynamic_key, check_per_ip_limits, replaces};
 use crate::dispatch::{Handler, Keeps, Node, Reply, RequestContext};
 use crate::handlers::Refusal;
@@ -28,6 +29,8 @@ use crate::telemetry::check_patterns;
 /// The subscriptions whose patterns are compiled for one request.
 const COMPILED_MAX: usize = 256;
 const CORDONED: &str = "cordoned.log.dirs";
+/// For how long who has cordoned directories waits until the controller knows.
+const CORDONS: Duration = Duration::from_secs(5);
 
 /// What one of the two APIs says of its messages.
 pub(super) trait Altering: Handler {
@@ -64,10 +67,7 @@ pub(super) fn alter<A: Altering>(
     node: &Arc<Node>,
     context: &RequestContext,
     mut request: A::Request,
-) -> Reply<ResponseOf<A>>
-where
-    A::Request: Send,
-{
+) -> Reply<ResponseOf<A>> {
     let changes = A::changes(&request);
     let mode = mode(A::validates_only(&request));
     let mut results = part_of_node(node, context, &changes, mode);
@@ -81,7 +81,7 @@ where
     A::leave_out(&mut request, &done);
     let (node, context) = (node.clone(), context.clone());
     let answer = async move {
-        let answered = forward_rest::<A>(&node, &context, request).await;
+        let answered = node.cluster.forward_rest(&context, request).await;
         // Who makes a topic next finds it placed by what was cordoned.
         let is_late = mode == Mode::Commit && changes.iter().any(may_cordon) && !cordons_known(&node).await;
         let mut by_resource = BTreeMap::new();
@@ -435,6 +435,21 @@ fn set_levels(
             .for_each(|(part, level)| log_levels::set(part, level));
     }
     Ok(())
+}
+
+/// Waits until the controller places replicas by the cordons that hold here, but not for long; whether it does.
+async fn cordons_known(node: &Node) -> bool {
+    let is_known = |image: &Image| {
+        let registered = image.cluster.broker(node.config.node_id);
+        let cordoned = node.replicas().cordoned_dirs();
+        registered
+            .filter(|_| image.features.has_cordons())
+            .is_none_or(|broker| {
+                let agrees = |dir: &Uuid| broker.cordoned_log_dirs.contains(dir) == cordoned.contains(dir);
+                broker.log_dirs.iter().all(agrees)
+            })
+    };
+    timeout(CORDONS, node.metadata.wait_for(is_known)).await.is_ok()
 }
 
 #[cfg(test)]

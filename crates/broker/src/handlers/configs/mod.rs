@@ -12,10 +12,10 @@ use metadata::image::ConfigKind;
 use model::ErrorCode;
 use model::acl::{Operation, Resource};
 
-use super::CLUSTER_REFUSED;
-use super::permissions::{GROUP_REFUSED, TOPIC_REFUSED};
+use super::{GROUP_REFUSED, TOPIC_REFUSED};
 use crate::dispatch::Rights;
 use crate::handlers::Refusal;
+use crate::refusal::CLUSTER_REFUSED;
 
 /// The kind of a broker's loggers, which are no part of the metadata.
 const BROKER_LOGGER: ConfigKind = ConfigKind(8);

@@ -17,8 +17,7 @@ use wire::messages::describe_producers::{
 
 use super::guide::Guide;
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
-use crate::handlers::permissions::TOPIC_REFUSED;
-use crate::handlers::{Refusable, Refusal};
+use crate::handlers::{Refusable, Refusal, TOPIC_REFUSED};
 use crate::replicas::{HostedPartition, TransactionOrigin};
 
 /// The handler.

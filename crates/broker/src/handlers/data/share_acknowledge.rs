@@ -7,6 +7,7 @@
 //! another one leads, or that it does not hold them; there it is UNKNOWN_TOPIC_OR_PARTITION. The last request of a
 //! session is answered when the other records of its member are free.
 
+use crate::share_partitions::session_refusal;
 use std::sync::Arc;
 
 use model::acl::{Operation, ResourceType};
@@ -20,7 +21,6 @@ use super::guide::Guide;
 use super::sharing::{Directions, Noted, Outcomes, Said, by_topic, member};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::Refusal;
-use crate::share_partitions::GroupSettings;
 
 /// See the module.
 pub struct ShareAcknowledge;
@@ -54,7 +54,7 @@ fn note(node: &Node, guide: &Guide, request: &Request) -> Result<(Noted, i64), R
         request.group_id.as_ref(),
         request.member_id.as_ref(),
     )?;
-    let rules = GroupSettings::of(node, &member.group).rules;
+    let rules = node.share_partitions().settings(&member.group).rules;
     let mut said = Said::new(request.is_renew_ack);
     for topic in &request.topics {
         for partition in &topic.partitions {
@@ -72,7 +72,7 @@ fn note(node: &Node, guide: &Guide, request: &Request) -> Result<(Noted, i64), R
     said.keep_to_rights(guide);
     let noted = match Step::from_epoch(request.share_session_epoch) {
         // Only a fetch opens a session.
-        Step::Open => return Err(SessionError::Epoch(0).into()),
+        Step::Open => return Err(session_refusal(SessionError::Epoch(0))),
         Step::Resume(epoch) => {
             node.share_partitions().resume(&member, epoch)?;
             said.note(node, &member, &rules)

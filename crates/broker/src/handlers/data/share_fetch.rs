@@ -27,7 +27,7 @@ use crate::dispatch::{
 };
 use crate::handlers::Refusal;
 use crate::replicas::Reads;
-use crate::share_partitions::{Delivery, GroupSettings, ShareLimits, SharePartitions, ShareRound};
+use crate::share_partitions::{Delivery, ShareLimits, ShareRound};
 
 /// See the module.
 pub struct ShareFetch;
@@ -160,7 +160,7 @@ fn begin(
     let ask = ask(request, &member)?;
     let (named, mut said) = read_partitions(request);
     said.keep_to_rights(&guide);
-    let settings = GroupSettings::of(node, &member.group);
+    let settings = node.share_partitions().settings(&member.group);
     let mut answer = Answer {
         guide,
         lock_ms: settings.rules.lock_ms,
@@ -174,7 +174,7 @@ fn begin(
                 "the first request of a share session cannot contain acknowledgements",
             ));
         }
-        Step::Open => SharePartitions::open(node, &member, &context.connection)?,
+        Step::Open => node.share_partitions().open(&member, &context.connection)?,
         Step::Resume(epoch) => all.resume(&member, epoch)?,
         Step::Close => return Ok((said.note_last(node, &member, &settings.rules)?, None, answer)),
     };
@@ -190,7 +190,7 @@ fn begin(
     }
     answer.named = named;
     let round = ShareRound::new(
-        node,
+        node.share_partitions(),
         (&member.group, settings),
         (ask, limits),
         turn,

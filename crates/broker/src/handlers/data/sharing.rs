@@ -12,7 +12,7 @@ use wire::messages::fetch::NodeEndpoint;
 use super::guide::{Guide, Named};
 use crate::dispatch::{Node, Rights};
 use crate::handlers::Refusal;
-use crate::share_partitions::{Durable, SharePartitions};
+use crate::share_partitions::{Durable, session_refusal};
 
 /// The longest id of a member: a UUID with its dashes.
 const MEMBER_ID_MAX: usize = 36;
@@ -146,7 +146,7 @@ impl Said {
     /// Has the share partitions take note.
     pub(super) fn note(self, node: &Node, member: &Member, rules: &Rules) -> Noted {
         let note = |(id, said): (PartitionId, Result<Vec<Acknowledgement>, Refusal>)| {
-            let noted = said.and_then(|said| SharePartitions::acknowledge(node, (member, id), &said, rules));
+            let noted = said.and_then(|said| node.share_partitions().acknowledge((member, id), &said, rules));
             (id, noted)
         };
         Noted {
@@ -158,7 +158,7 @@ impl Said {
     /// The same in the last request of a session, which frees all else that the member holds.
     pub(super) fn note_last(self, node: &Node, member: &Member, rules: &Rules) -> Result<Noted, Refusal> {
         if !node.share_partitions().has_session(member) {
-            return Err(SessionError::NotFound.into());
+            return Err(session_refusal(SessionError::NotFound));
         }
         let mut noted = self.note(node, member, rules);
         noted.released = node.share_partitions().close(member, rules);

@@ -77,7 +77,7 @@ async fn delete_with_state(node: Arc<Node>, errand: Errand) -> ErrorCode {
     if let Some(refused) = refused.map_or_else(Some, |some| some.into_values().next()) {
         return refused.code;
     }
-    let deleted = ask_group(&node, &group, |shard, now, waiter| {
+    let deleted = ask_group(node.groups(), &group, |shard, now, waiter| {
         shard.delete(now, &group, waiter)
     });
     deleted.await.map_or_else(|unavailable| unavailable, outcome)

@@ -76,7 +76,7 @@ impl Handler for FindCoordinator {
         let (node, context) = (Arc::clone(node), context.clone());
         let answer = async move {
             // Whether it was made shows in the image; if not, the client asks again, and may tell why it waits.
-            let not_made = auto_create(&node, None, &[topic.into()]).await;
+            let not_made = auto_create(&node.cluster, None, &[topic.into()]).await;
             let mut response = respond(&node.metadata.image(), &context, &rights, &request);
             if let Some(reason) = refusal(&not_made, topic) {
                 explain(&mut response, &reason);

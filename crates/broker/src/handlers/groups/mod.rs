@@ -20,54 +20,16 @@ pub mod sync_group;
 
 use std::sync::Arc;
 
-use coordinator::{Answer, GroupError, GroupShard, Now, Step, TopicNames, WriteError};
+use coordinator::{Answer, GroupError, GroupShard, Now, Step, TopicNames};
 use model::ErrorCode;
 use model::acl::Operation;
 use tokio::sync::oneshot;
 use wire::Str;
 
 use crate::coordinators::Waiter;
+pub(crate) use crate::coordinators::group_error_code as code;
 use crate::dispatch::{Keeps, Node, Reply, Rights};
 use crate::handlers::Refusal;
-
-/// The error code of a refusal.
-pub(crate) fn code(error: GroupError) -> ErrorCode {
-    match error {
-        GroupError::InvalidGroupId => ErrorCode::InvalidGroupId,
-        GroupError::InvalidSessionTimeout => ErrorCode::InvalidSessionTimeout,
-        GroupError::InconsistentProtocol => ErrorCode::InconsistentGroupProtocol,
-        GroupError::UnknownMember => ErrorCode::UnknownMemberId,
-        GroupError::MemberIdRequired => ErrorCode::MemberIdRequired,
-        GroupError::NameTooLong => ErrorCode::InvalidRequest,
-        GroupError::GroupFull => ErrorCode::GroupMaxSizeReached,
-        GroupError::OffsetsFull => ErrorCode::InvalidCommitOffsetSize,
-        GroupError::FencedInstance => ErrorCode::FencedInstanceId,
-        GroupError::IllegalGeneration => ErrorCode::IllegalGeneration,
-        GroupError::RebalanceInProgress => ErrorCode::RebalanceInProgress,
-        GroupError::NonEmptyGroup => ErrorCode::NonEmptyGroup,
-        GroupError::GroupNotFound
-        | GroupError::NoConsumerGroup
-        | GroupError::NoShareGroup
-        | GroupError::NoUpgrade(_) => ErrorCode::GroupIdNotFound,
-        GroupError::FencedMemberEpoch | GroupError::EpochAhead(..) => ErrorCode::FencedMemberEpoch,
-        GroupError::StaleMemberEpoch => ErrorCode::StaleMemberEpoch,
-        GroupError::UnreleasedInstance => ErrorCode::UnreleasedInstanceId,
-        GroupError::CommitTooOld => ErrorCode::UnsupportedVersion,
-        GroupError::Busy => ErrorCode::CoordinatorLoadInProgress,
-        GroupError::NoStreamsGroup => ErrorCode::GroupIdNotFound,
-        GroupError::OtherTopology | GroupError::OtherTopologyEpoch(..) | GroupError::UnknownTask => {
-            ErrorCode::InvalidRequest
-        }
-        GroupError::NotCoordinator => ErrorCode::NotCoordinator,
-        GroupError::Write(error) => match error {
-            WriteError::NotLeader | WriteError::Storage => ErrorCode::NotCoordinator,
-            WriteError::NotEnoughReplicas | WriteError::TimedOut => ErrorCode::CoordinatorNotAvailable,
-            WriteError::ProducerFenced => ErrorCode::InvalidProducerEpoch,
-            WriteError::CoordinatorFenced => ErrorCode::TransactionCoordinatorFenced,
-            WriteError::TooLarge => ErrorCode::UnknownServerError,
-        },
-    }
-}
 
 /// A refusal with its words: Apache Kafka's where its tools look at them.
 pub(super) fn refusal(group: &str, error: GroupError) -> Refusal {
@@ -226,6 +188,8 @@ pub(super) const MISMATCH: ErrorCode = ErrorCode::UnknownServerError;
 
 #[cfg(test)]
 mod tests {
+    use coordinator::WriteError;
+
     use super::*;
 
     #[test]

@@ -4,20 +4,19 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
 
-use bytes::{Bytes, BytesMut};
+use bytes::BytesMut;
 use model::ErrorCode;
 use model::acl::Operation;
 use wire::Segment;
-use wire::internal::principal::DefaultPrincipalData;
-use wire::internal::{from_versioned_bytes, to_versioned_bytes};
 use wire::messages::envelope::{EnvelopeRequest as Request, EnvelopeResponse as Response};
 
 use crate::config::ListenerUse;
 use crate::dispatch::{
-    ANONYMOUS, Access, ApiSpec, ApiTable, Awaited, ConnectionInfo, Handler, Keeps, Node, Outcome, Pending,
-    Place, Proof, Reply, RequestContext, parse,
+    ANONYMOUS, Access, ApiSpec, ApiTable, Awaited, ConnectionInfo, Handler, Keeps, Node, Place, Proof, Reply,
+    RequestContext,
 };
 use crate::handlers::APIS;
+use crate::request::{Outcome, Pending, read_principal};
 
 /// What an answer has before its header.
 const LENGTH_BYTES: usize = 4;
@@ -42,10 +41,10 @@ impl Handler for Envelope {
         let Some(connection) = client(context, &request) else {
             return Reply::Now(refused(ErrorCode::PrincipalDeserializationFailure));
         };
-        match parse(&FORWARDED, node.config.network.versions, request.request_data) {
+        match FORWARDED.parse(node.config.network.versions, request.request_data) {
             Ok(inner) if inner.is_by_controller() => {
                 // The listener it came through decides nothing here: what is forwarded is the controller's to do.
-                reply(node, inner.run_here(node, &connection))
+                reply(node, FORWARDED.run_here(node, inner, &connection))
             }
             _ => Reply::Now(refused(ErrorCode::InvalidRequest)),
         }
@@ -76,31 +75,6 @@ fn client(context: &RequestContext, request: &Request) -> Option<Arc<ConnectionI
         proof,
         ..ConnectionInfo::new(broker.id, peer, broker.listener.clone())
     }))
-}
-
-/// A principal in the form of Apache Kafka's `DefaultPrincipalData`: version 0 with type, name and whether a token was
-/// shown.
-pub(crate) fn principal_data(principal: &str, proof: Proof) -> Bytes {
-    let (kind, name) = principal.split_once(':').unwrap_or(("User", principal));
-    let data = DefaultPrincipalData {
-        r#type: kind.into(),
-        name: name.into(),
-        token_authenticated: proof == Proof::Token,
-    };
-    // Only a name that no string holds can fail, and the controller refuses what is empty.
-    to_versioned_bytes(&data, 0).unwrap_or_default()
-}
-
-/// Nothing that comes this way is ever taken for this node itself.
-fn read_principal(data: Bytes) -> Option<(String, Proof)> {
-    let (_, data) = from_versioned_bytes::<DefaultPrincipalData>(data).ok()?;
-    let principal = format!("{}:{}", data.r#type, data.name);
-    let proof = match data.token_authenticated {
-        false if principal == ANONYMOUS => Proof::None,
-        false => Proof::Own,
-        true => Proof::Token,
-    };
-    Some((principal, proof))
 }
 
 /// The answer to the client, once it is there.
@@ -148,40 +122,5 @@ impl Awaited<Response> for Enveloped {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<Response>> {
         let outcome = ready!(self.pending.poll(context));
         Poll::Ready(reply(&self.node, outcome))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_principal_comes_back_as_it_went() {
-        let long = format!("User:{}", "n".repeat(300));
-        for (principal, proof) in [
-            (ANONYMOUS, Proof::None),
-            ("User:", Proof::Own),
-            ("Group:a:b", Proof::Token),
-            (&*long, Proof::Own),
-        ] {
-            let read = read_principal(principal_data(principal, proof));
-            assert_eq!(read, Some((principal.to_owned(), proof)));
-        }
-        let read = read_principal(principal_data(ANONYMOUS, Proof::ThisNode));
-        assert_eq!(read, Some((ANONYMOUS.to_owned(), Proof::None)));
-        // As Apache Kafka writes it.
-        assert_eq!(
-            &*principal_data("User:ANONYMOUS", Proof::None),
-            b"\0\0\x05User\x0aANONYMOUS\0\0"
-        );
-        for damaged in [
-            &b""[..],
-            b"\0",
-            b"\0\0\x05Use",
-            b"\0\0\xff\xff\xff\xff\xff\xff",
-            b"\0\x01\x01\x01",
-        ] {
-            assert_eq!(read_principal(Bytes::copy_from_slice(damaged)), None);
-        }
     }
 }

@@ -17,7 +17,7 @@ use super::voters;
 use crate::controller::Ack;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
 use crate::handlers::{Refusable, Refusal};
-use crate::network::LogLimit;
+use crate::log_limit::LogLimit;
 
 /// The handler.
 pub struct UpdateRaftVoter;

@@ -10,9 +10,10 @@ use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::api_versions::{ApiVersionsRequest, ApiVersionsResponse};
 
-use crate::controller::{Ack, ControllerError};
+use crate::controller::Ack;
 use crate::dispatch::Node;
 use crate::handlers::Refusal;
+use crate::metadata::ControllerError;
 use crate::peers::{Address, Lane, PeerError};
 
 /// So many listeners a voter has at most, with so many bytes in a name or a host: each change repeats those of all.

@@ -4,14 +4,12 @@ use std::sync::Arc;
 
 use coordinator::{PartitionId, ShareState, StateRequest};
 use model::acl::Operation;
-use wire::Str;
 use wire::messages::delete_share_group_state::{
-    DeleteShareGroupStateRequest as Request, DeleteShareGroupStateResponse as Response, DeleteStateData,
-    PartitionData,
+    DeleteShareGroupStateRequest as Request, DeleteShareGroupStateResponse as Response, PartitionData,
 };
 
-use super::states::{from_results, kept_out, nest, serve, to_results};
-use crate::coordinators::{StateApi, Told};
+use super::states::{kept_out, serve, to_results};
+use crate::coordinators::Told;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -42,27 +40,5 @@ fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)>
 fn respond(told: Told<Arc<ShareState>>) -> Response {
     Response {
         results: to_results(told),
-    }
-}
-
-impl StateApi for DeleteShareGroupState {
-    /// Where the group's log ends.
-    type Asked = i64;
-    type Answered = ();
-
-    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
-        let partition = |partition, &group_log_end: &i64| PartitionData {
-            partition,
-            group_log_end,
-        };
-        let topic = |topic_id, partitions| DeleteStateData { topic_id, partitions };
-        Request {
-            group_id,
-            topics: nest(asked.iter().copied(), partition, topic),
-        }
-    }
-
-    fn told(response: Response) -> Told<()> {
-        from_results(response.results)
     }
 }

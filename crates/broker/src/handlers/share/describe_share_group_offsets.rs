@@ -20,16 +20,15 @@ use wire::messages::describe_share_group_offsets::{
     DescribeShareGroupOffsetsResponsePartition as Partition, DescribeShareGroupOffsetsResponseTopic as Topic,
 };
 use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, ListOffsetsTopic};
+use wire::messages::read_share_group_state_summary::ReadShareGroupStateSummaryRequest;
 
-use super::read_share_group_state_summary::ReadShareGroupStateSummary;
-use super::states::{from_fields, nest, to_fields};
+use super::states::to_fields;
 use super::{id_of, judge, worded};
-use crate::cluster::ask_broker;
 use crate::coordinators::{Told, ask_all};
+use crate::coordinators::{from_fields, nest};
 use crate::dispatch::{
     Access, AnswerBudget, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
 };
-use crate::handlers::data::list_offsets::ListOffsets;
 use crate::handlers::groups::{own, text};
 use crate::handlers::{Refusable, Refusal};
 use crate::peers::Lane;
@@ -111,7 +110,9 @@ async fn describe(
     }
     budget.check().map_err(|full| full.code())?;
     let mut states = BTreeMap::new();
-    for (partition, told) in ask_all::<ReadShareGroupStateSummary>(node, &group, wanted, || true).await {
+    for (partition, told) in
+        ask_all::<ReadShareGroupStateSummaryRequest>(&node.cluster, &group, wanted, || true).await
+    {
         match told {
             Err(refused) if refused.code == ErrorCode::UnknownTopicOrPartition => {}
             told => drop(states.insert(partition, told?)),
@@ -209,7 +210,10 @@ async fn ends(node: &Arc<Node>, image: &Image, states: &BTreeMap<PartitionId, Sh
     }
     for (leader, partitions) in by_leader {
         let request = ends_request(image, partitions);
-        let answer = ask_broker::<ListOffsets>(node, leader, Lane::Clients, PATIENCE, |_| request).await;
+        let answer = node
+            .cluster
+            .ask_broker(leader, Lane::Clients, PATIENCE, |_| request)
+            .await;
         for topic in answer.map(|response| response.topics).unwrap_or_default() {
             let id = id_of(image, &topic.name);
             for it in topic.partitions {

@@ -4,14 +4,12 @@ use std::sync::Arc;
 
 use coordinator::{PartitionId, ShareState, StateRequest};
 use model::acl::Operation;
-use wire::Str;
 use wire::messages::initialize_share_group_state::{
-    InitializeShareGroupStateRequest as Request, InitializeShareGroupStateResponse as Response,
-    InitializeStateData, PartitionData,
+    InitializeShareGroupStateRequest as Request, InitializeShareGroupStateResponse as Response, PartitionData,
 };
 
-use super::states::{from_results, kept_out, nest, serve, to_results};
-use crate::coordinators::{StateApi, Told};
+use super::states::{kept_out, serve, to_results};
+use crate::coordinators::Told;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -41,31 +39,6 @@ fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)>
 fn respond(told: Told<Arc<ShareState>>) -> Response {
     Response {
         results: to_results(told),
-    }
-}
-
-impl StateApi for InitializeShareGroupState {
-    /// The epoch of the state, its start offset, and where the group's log ends.
-    type Asked = (i32, i64, i64);
-    type Answered = ();
-
-    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
-        let partition =
-            |partition, &(state_epoch, start_offset, group_log_end): &Self::Asked| PartitionData {
-                group_log_end,
-                partition,
-                state_epoch,
-                start_offset,
-            };
-        let topic = |topic_id, partitions| InitializeStateData { topic_id, partitions };
-        Request {
-            group_id,
-            topics: nest(asked.iter().copied(), partition, topic),
-        }
-    }
-
-    fn told(response: Response) -> Told<()> {
-        from_results(response.results)
     }
 }
 

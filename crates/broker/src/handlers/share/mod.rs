@@ -22,7 +22,7 @@ use model::acl::Operation;
 use model::{ErrorCode, Uuid};
 
 use super::groups::{self, MISMATCH, refusal};
-use super::permissions::{GROUP_REFUSED, TOPIC_REFUSED};
+use super::{GROUP_REFUSED, TOPIC_REFUSED};
 use crate::coordinators::{Waiter, ask_group, carry_out};
 use crate::dispatch::{Keeps, Node, Reply, Rights};
 use crate::handlers::{Refusable, Refusal};
@@ -72,7 +72,7 @@ async fn errand_of(
     group: &str,
     decide: impl FnOnce(&mut GroupShard<Waiter>, Now, Waiter) -> Step<Waiter>,
 ) -> Result<Option<Errand>, Refusal> {
-    match ask_group(node, group, decide).await? {
+    match ask_group(node.groups(), group, decide).await? {
         Answer::Errand(errand) => errand.map_err(|error| refusal(group, error)),
         _ => Err(MISMATCH.into()),
     }
@@ -88,7 +88,7 @@ pub(super) async fn see_through(
         return Ok(BTreeMap::new());
     };
     let group = errand.group.clone();
-    let refused = carry_out(node, errand)
+    let refused = carry_out(node.groups(), &node.cluster, errand)
         .await
         .map_err(|error| refusal(&group, error))?;
     let unavailable = refused

@@ -2,16 +2,15 @@
 
 use std::sync::Arc;
 
-use coordinator::{EpochStart, PartitionId, ShareState, StateRequest};
+use coordinator::{PartitionId, ShareState, StateRequest};
 use model::acl::Operation;
-use wire::Str;
 use wire::messages::read_share_group_state::{
-    PartitionData, PartitionResult, ReadShareGroupStateRequest as Request,
-    ReadShareGroupStateResponse as Response, ReadStateData, ReadStateResult,
+    PartitionResult, ReadShareGroupStateRequest as Request, ReadShareGroupStateResponse as Response,
+    ReadStateResult,
 };
 
-use super::states::{from_fields, kept_out, nest, serve, to_fields};
-use crate::coordinators::{StateApi, Told};
+use super::states::{kept_out, serve, to_fields};
+use crate::coordinators::{Told, nest};
 use crate::dispatch::{Access, AnswerBudget, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -65,42 +64,5 @@ fn respond(told: Told<Arc<ShareState>>) -> Response {
     let topic = |topic_id, partitions| ReadStateResult { topic_id, partitions };
     Response {
         results: nest(told, partition, topic),
-    }
-}
-
-impl StateApi for ReadShareGroupState {
-    /// The leader's epoch, and where the newest epochs begin in its log.
-    type Asked = (i32, Vec<EpochStart>);
-    type Answered = ShareState;
-
-    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
-        let partition = |partition, (leader_epoch, epoch_starts): &Self::Asked| PartitionData {
-            partition,
-            leader_epoch: *leader_epoch,
-            epoch_starts: epoch_starts.clone(),
-        };
-        let topic = |topic_id, partitions| ReadStateData { topic_id, partitions };
-        Request {
-            group_id,
-            topics: nest(asked.iter().copied(), partition, topic),
-        }
-    }
-
-    fn told(response: Response) -> Told<ShareState> {
-        let mut told = Told::new();
-        for topic in response.results {
-            for it in topic.partitions {
-                let state = ShareState {
-                    state_epoch: it.state_epoch,
-                    start_offset: it.start_offset,
-                    batches: it.state_batches,
-                    group_log_end: it.group_log_end,
-                    ..ShareState::default()
-                };
-                let answer = from_fields(it.error_code, it.error_message, state);
-                told.insert((topic.topic_id, it.partition), answer);
-            }
-        }
-        told
     }
 }

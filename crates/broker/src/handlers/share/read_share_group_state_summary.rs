@@ -6,14 +6,13 @@ use std::sync::Arc;
 
 use coordinator::{PartitionId, ShareState, StateRequest};
 use model::acl::Operation;
-use wire::Str;
 use wire::messages::read_share_group_state_summary::{
-    PartitionData, PartitionResult, ReadShareGroupStateSummaryRequest as Request,
-    ReadShareGroupStateSummaryResponse as Response, ReadStateSummaryData, ReadStateSummaryResult,
+    PartitionResult, ReadShareGroupStateSummaryRequest as Request,
+    ReadShareGroupStateSummaryResponse as Response, ReadStateSummaryResult,
 };
 
-use super::states::{from_fields, kept_out, nest, serve, to_fields};
-use crate::coordinators::{StateApi, Told};
+use super::states::{kept_out, serve, to_fields};
+use crate::coordinators::{Told, nest};
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -56,40 +55,5 @@ fn respond(told: Told<Arc<ShareState>>) -> Response {
     let topic = |topic_id, partitions| ReadStateSummaryResult { topic_id, partitions };
     Response {
         results: nest(told, partition, topic),
-    }
-}
-
-impl StateApi for ReadShareGroupStateSummary {
-    type Asked = ();
-    type Answered = ShareState;
-
-    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
-        let partition = |partition, _| PartitionData {
-            partition,
-            ..PartitionData::default()
-        };
-        let topic = |topic_id, partitions| ReadStateSummaryData { topic_id, partitions };
-        Request {
-            group_id,
-            topics: nest(asked.iter().copied(), partition, topic),
-        }
-    }
-
-    fn told(response: Response) -> Told<ShareState> {
-        let mut told = Told::new();
-        for topic in response.results {
-            for it in topic.partitions {
-                let state = ShareState {
-                    state_epoch: it.state_epoch,
-                    leader_epoch: it.leader_epoch,
-                    start_offset: it.start_offset,
-                    delivery_complete_count: it.delivery_complete_count,
-                    ..ShareState::default()
-                };
-                let answer = from_fields(it.error_code, it.error_message, state);
-                told.insert((topic.topic_id, it.partition), answer);
-            }
-        }
-        told
     }
 }

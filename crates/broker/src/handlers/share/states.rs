@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use coordinator::{PartitionId, ShareKey, ShareState, ShareStateError, StateRequest};
-use model::{ErrorCode, Uuid};
+use model::ErrorCode;
 use tokio::sync::oneshot;
 use wire::Str;
 use wire::messages::write_share_group_state::{PartitionResult, WriteStateResult};
 
-use crate::coordinators::{Told, Waiter};
+use crate::coordinators::{Told, Waiter, nest};
 use crate::dispatch::{Keeps, Node, Reply};
 use crate::handlers::{Refusal, groups};
 
@@ -83,38 +83,11 @@ fn refusal(error: ShareStateError) -> Refusal {
     Refusal::new(code, error)
 }
 
-/// Elements of a message, topic by topic, of partitions that come in order.
-pub(super) fn nest<A, P, T>(
-    all: impl IntoIterator<Item = (PartitionId, A)>,
-    mut partition: impl FnMut(i32, A) -> P,
-    topic: impl Fn(Uuid, Vec<P>) -> T,
-) -> Vec<T> {
-    let mut topics: Vec<(Uuid, Vec<P>)> = Vec::new();
-    for ((id, index), said) in all {
-        match topics.last_mut() {
-            Some((last, partitions)) if *last == id => partitions.push(partition(index, said)),
-            _ => topics.push((id, vec![partition(index, said)])),
-        }
-    }
-    topics
-        .into_iter()
-        .map(|(id, partitions)| topic(id, partitions))
-        .collect()
-}
-
 /// An answer as messages have it: a code, a text, and what is said where there is no error.
 pub(super) fn to_fields<T: Default>(answer: Result<T, Refusal>) -> (i16, Option<Str>, T) {
     match answer {
         Ok(said) => (ErrorCode::None.code(), None, said),
         Err(refused) => (refused.code.code(), refused.message, T::default()),
-    }
-}
-
-/// The other way.
-pub(super) fn from_fields<T>(code: i16, message: Option<Str>, said: T) -> Result<T, Refusal> {
-    match ErrorCode::from_code(code).unwrap_or(ErrorCode::UnknownServerError) {
-        ErrorCode::None => Ok(said),
-        code => Err(Refusal { code, message }),
     }
 }
 
@@ -130,16 +103,4 @@ pub(super) fn to_results(told: Told<Arc<ShareState>>) -> Vec<WriteStateResult> {
     };
     let topic = |topic_id, partitions| WriteStateResult { topic_id, partitions };
     nest(told, partition, topic)
-}
-
-/// The other way.
-pub(super) fn from_results(results: Vec<WriteStateResult>) -> Told<()> {
-    let mut told = Told::new();
-    for topic in results {
-        for it in topic.partitions {
-            let answer = from_fields(it.error_code, it.error_message, ());
-            told.insert((topic.topic_id, it.partition), answer);
-        }
-    }
-    told
 }

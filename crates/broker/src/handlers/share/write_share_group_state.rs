@@ -7,14 +7,12 @@ use std::sync::Arc;
 
 use coordinator::{PartitionId, ShareState, StateChange, StateRequest};
 use model::acl::Operation;
-use wire::Str;
 use wire::messages::write_share_group_state::{
     PartitionData, WriteShareGroupStateRequest as Request, WriteShareGroupStateResponse as Response,
-    WriteStateData,
 };
 
-use super::states::{from_results, kept_out, nest, serve, to_results};
-use crate::coordinators::{StateApi, Told};
+use super::states::{kept_out, serve, to_results};
+use crate::coordinators::Told;
 use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext};
 
 /// The handler.
@@ -44,33 +42,6 @@ fn asked(request: &Request) -> impl Iterator<Item = (PartitionId, StateRequest)>
 fn respond(told: Told<Arc<ShareState>>) -> Response {
     Response {
         results: to_results(told),
-    }
-}
-
-impl StateApi for WriteShareGroupState {
-    /// The change, and the `group_log_end` of the state that the leader has read.
-    type Asked = (StateChange, i64);
-    type Answered = ();
-
-    fn request(group_id: Str, asked: &[(PartitionId, &Self::Asked)]) -> Request {
-        let partition = |partition, (change, group_log_end): &Self::Asked| PartitionData {
-            partition,
-            state_epoch: change.state_epoch,
-            leader_epoch: change.leader_epoch,
-            start_offset: change.start_offset,
-            delivery_complete_count: change.delivery_complete_count,
-            state_batches: change.batches.clone(),
-            group_log_end: *group_log_end,
-        };
-        let topic = |topic_id, partitions| WriteStateData { topic_id, partitions };
-        Request {
-            group_id,
-            topics: nest(asked.iter().copied(), partition, topic),
-        }
-    }
-
-    fn told(response: Response) -> Told<()> {
-        from_results(response.results)
     }
 }
 

@@ -25,8 +25,9 @@ use crate::config::{Layers, NodeConfig};
 use crate::dispatch::{
     Access, AnswerBudget, AnswerFull, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights,
 };
-use crate::handlers::deciding::{controller_code, deadline_ms, mode, submit};
+use crate::handlers::deciding::{deadline_ms, mode, submit};
 use crate::handlers::{Refusable, Refusal};
+use crate::refusal::controller_code;
 
 /// What the texts of one setting take, about.
 const SETTING_TEXT: usize = 100;

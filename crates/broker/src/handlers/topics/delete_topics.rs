@@ -18,8 +18,7 @@ use wire::messages::delete_topics::{
 use super::quota;
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 use crate::handlers::deciding::{deadline_ms, submit};
-use crate::handlers::permissions::TOPIC_REFUSED;
-use crate::handlers::{Refusable, Refusal};
+use crate::handlers::{Refusable, Refusal, TOPIC_REFUSED};
 
 /// The handler.
 pub struct DeleteTopics;

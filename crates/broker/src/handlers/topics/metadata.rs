@@ -66,7 +66,7 @@ impl Handler for Metadata {
         let (node, context) = (node.clone(), context.clone());
         let answer = async move {
             // Whether the topics were made shows in the image.
-            auto_create(&node, Some(&context), &missing).await;
+            auto_create(&node.cluster, Some(&context), &missing).await;
             question.reply(node.metadata.image())
         };
         Reply::of_future(answer, Keeps::Request)

@@ -6,17 +6,15 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI32, Ordering};
 
-use bytes::Bytes;
 use controller::{Context, Decision, DeletedTopic, TopicError};
 use metadata::MetadataRecord;
-use wire::header::ResponseHeader;
-use wire::{ApiKey, Message as _, Reader};
+use wire::ApiKey;
 
 use crate::dispatch::{ConnectionInfo, Node, RequestContext};
 use crate::quotas::{Exhausted, Mutations};
 
 /// Whether a request counts for the quota, and cannot be refused for it.
-fn is_paused_instead(api: ApiKey, version: i16) -> bool {
+pub(crate) fn is_paused_instead(api: ApiKey, version: i16) -> bool {
     match api {
         ApiKey::CreateTopics => version < 6,
         ApiKey::DeleteTopics => version < 5,
@@ -128,15 +126,4 @@ impl Admitted {
             owed_ms
         })
     }
-}
-
-/// The pause in an answer of the controller, which the broker that has the client's connection has to keep.
-pub(crate) fn pause_in(api: ApiKey, version: i16, answer: &Bytes) -> i32 {
-    if !is_paused_instead(api, version) {
-        return 0;
-    }
-    // The throttle time comes first in all three.
-    let mut reader = Reader::new(answer.clone());
-    let header = ResponseHeader::decode(&mut reader, ResponseHeader::version(api, version));
-    header.and_then(|_| reader.read_i32()).unwrap_or(0)
 }

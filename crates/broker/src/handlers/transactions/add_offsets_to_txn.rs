@@ -38,7 +38,7 @@ impl Handler for AddOffsetsToTxn {
         let added = async move {
             // A producer looks for the group's coordinator only after this: nobody else may ever have the topic made.
             if offsets_partition(&node, &request.group_id).is_none() {
-                auto_create(&node, None, &[CONSUMER_OFFSETS.into()]).await;
+                auto_create(&node.cluster, None, &[CONSUMER_OFFSETS.into()]).await;
             }
             let Some(partition) = offsets_partition(&node, &request.group_id) else {
                 return Reply::refused(ErrorCode::CoordinatorNotAvailable);

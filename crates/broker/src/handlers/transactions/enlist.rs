@@ -11,8 +11,6 @@ use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
 
-use super::add_partitions_to_txn::AddPartitionsToTxn;
-use crate::cluster::ask_broker;
 use crate::dispatch::{Node, steady_ms};
 use crate::peers::Lane;
 
@@ -100,7 +98,7 @@ async fn ask(
     let is_replaced = |image: &Image| coordinator_of(image, id, since) != Some((coordinator, lane));
     let answer = tokio::select! {
         biased;
-        answer = ask_broker::<AddPartitionsToTxn>(node, coordinator, lane, PATIENCE, |_| request) => answer,
+        answer = node.cluster.ask_broker(coordinator, lane, PATIENCE, |_| request) => answer,
         _ = node.metadata.wait_for(is_replaced) => return all(ErrorCode::NotCoordinator),
     };
     let Ok(answer) = answer else {

@@ -8,7 +8,6 @@ pub mod describe_delegation_token;
 pub mod describe_user_scram_credentials;
 pub mod expire_delegation_token;
 pub mod renew_delegation_token;
-mod token_index;
 mod tokens;
 
 use controller::{Context, Decision, Entropy};
@@ -16,9 +15,7 @@ use model::ErrorCode;
 use tokio::sync::oneshot;
 
 use crate::dispatch::{Keeps, Node, Reply};
-use crate::handlers::deciding::controller_code;
-
-pub(crate) use token_index::TokenIndex;
+use crate::refusal::controller_code;
 
 /// Has this node's controller decide, and answers with what came of it. `audit` is shown that also where the client does not
 /// wait for its answer.

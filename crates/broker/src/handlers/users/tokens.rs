@@ -8,7 +8,6 @@ use security::Secret;
 use wire::{Request, Str};
 
 use super::decided;
-use crate::cluster::forward_rest;
 use crate::config::ListenerUse;
 use crate::dispatch::{Handler, Keeps, Node, Proof, Reply, RequestContext, now_ms};
 
@@ -44,13 +43,10 @@ pub(super) fn pass_on<H: Handler>(
     context: &RequestContext,
     request: H::Request,
     refused: impl FnOnce(ErrorCode) -> ResponseOf<H> + Send + 'static,
-) -> Reply<ResponseOf<H>>
-where
-    H::Request: Send,
-{
+) -> Reply<ResponseOf<H>> {
     let (node, context) = (node.clone(), context.clone());
     let answer = async move {
-        let answered = forward_rest::<H>(&node, &context, request).await;
+        let answered = node.cluster.forward_rest(&context, request).await;
         Reply::Now(answered.unwrap_or_else(|_| refused(ErrorCode::RequestTimedOut)))
     };
     Reply::of_future(answer, Keeps::Request)

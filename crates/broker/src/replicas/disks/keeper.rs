@@ -15,11 +15,10 @@ use tokio::sync::oneshot;
 use super::doubts::partition_in;
 use super::slots::Slot;
 use super::{Key, mounts};
-use crate::dispatch::Node;
 use crate::metadata::Loader;
 use crate::replicas::dir::HostedDir;
 use crate::replicas::table::Hosted;
-use crate::replicas::{HostedPartition, Replicas};
+use crate::replicas::{DiskMonitor, HostedPartition, Replicas};
 
 /// How often a directory that works is looked at.
 const LOOK: Duration = Duration::from_secs(1);
@@ -33,7 +32,7 @@ const RETRY_MAX: u32 = 8;
 
 /// See the module.
 pub(super) struct Keeper {
-    pub(super) node: Arc<Node>,
+    pub(super) monitor: Arc<DiskMonitor>,
     loader: Loader,
     pub(super) disk: Arc<dyn Disk>,
     pub(super) slot: Arc<Slot>,
@@ -49,9 +48,14 @@ fn probation(backoff: Duration, flaps: u32) -> Duration {
 }
 
 impl Keeper {
-    pub(super) fn new(node: Arc<Node>, loader: Loader, disk: Arc<dyn Disk>, slot: Arc<Slot>) -> Keeper {
+    pub(super) fn new(
+        monitor: Arc<DiskMonitor>,
+        loader: Loader,
+        disk: Arc<dyn Disk>,
+        slot: Arc<Slot>,
+    ) -> Keeper {
         Keeper {
-            node,
+            monitor,
             loader,
             disk,
             slot,
@@ -61,7 +65,7 @@ impl Keeper {
     }
 
     pub(super) fn replicas(&self) -> &Arc<Replicas> {
-        self.node.replicas()
+        &self.monitor.replicas
     }
 
     pub(super) fn pause(&self, time: Duration) -> Option<()> {
@@ -71,11 +75,11 @@ impl Keeper {
     /// Has the loader's thread do something, between two changes of the metadata.
     pub(super) fn on_loader<T: Send + 'static>(
         &self,
-        work: impl FnOnce(&Arc<Node>) -> T + Send + 'static,
+        work: impl FnOnce(&DiskMonitor) -> T + Send + 'static,
     ) -> Option<T> {
         let (sender, receiver) = oneshot::channel();
-        let node = self.node.clone();
-        let done = move |_| drop(sender.send(work(&node)));
+        let monitor = self.monitor.clone();
+        let done = move |_| drop(sender.send(work(&monitor)));
         self.loader.load(None, vec![Box::new(done)]);
         receiver.blocking_recv().ok()
     }
@@ -88,14 +92,14 @@ impl Keeper {
         let began = Instant::now();
         self.watch(&dir)?;
         let failed_at = Instant::now();
-        if self.slot.path == self.node.config.metadata_log_dir {
+        if self.slot.path == self.monitor.config.metadata_log_dir {
             return None;
         }
         self.take_out(&dir, failed_at)?;
         if failed_at - began > STEADY {
             self.flaps = 0;
         }
-        let pause = probation(self.node.config.disks.retry_backoff, self.flaps);
+        let pause = probation(self.monitor.config.disks.retry_backoff, self.flaps);
         self.flaps = self.flaps.saturating_add(1);
         let why = dir.failure().unwrap_or("unknown failure");
         self.slot
@@ -114,7 +118,7 @@ impl Keeper {
             }
             if let Some(point) = point.take() {
                 let _turn = self.replicas().keepers.noting.lock();
-                let (notes, path) = (&self.node.config.metadata_log_dir, &self.slot.path);
+                let (notes, path) = (&self.monitor.config.metadata_log_dir, &self.slot.path);
                 if let Err(error) = mounts::note_mount_point(&*self.disk, notes, (path.clone(), point)) {
                     tracing::warn!(
                         "cannot record the mount point of log directory {}: {error}",
@@ -132,7 +136,7 @@ impl Keeper {
         dir.log_dir().release();
         let mut members = self.forget(dir)?;
         let keys_of = |all: &[Arc<HostedPartition>]| -> Vec<Key> { all.iter().map(|it| it.key()).collect() };
-        let (keys, timeout) = (keys_of(&members), self.node.config.disks.failure_timeout);
+        let (keys, timeout) = (keys_of(&members), self.monitor.config.disks.failure_timeout);
         while !self.is_known(dir.id(), &keys) && failed_at.elapsed() < timeout {
             self.pause(SOON)?;
         }
@@ -157,18 +161,19 @@ impl Keeper {
             );
             self.pause(LOOK)?;
         }
-        self.replicas().note_last_use(&self.node.metadata.image(), &keys);
+        self.replicas()
+            .note_last_use(&self.monitor.metadata.image(), &keys);
         Some(())
     }
 
     fn forget(&self, dir: &Arc<HostedDir>) -> Option<Vec<Arc<HostedPartition>>> {
         let dir = dir.clone();
-        self.on_loader(move |node| node.replicas().forget(&dir))
+        self.on_loader(move |monitor| monitor.replicas.forget(&dir))
     }
 
     /// Whether the metadata counts neither on a directory nor on the replicas that were in it.
     fn is_known(&self, id: Uuid, keys: &[Key]) -> bool {
-        let (image, node) = (self.node.metadata.image(), self.node.config.node_id);
+        let (image, node) = (self.monitor.metadata.image(), self.monitor.config.node_id);
         let registered = image.cluster.broker(node).map(|broker| &broker.log_dirs);
         let is_in_sync = |it: &Partition| it.leader.is_some() && it.isr.contains(&node);
         registered.is_some_and(|dirs| !dirs.is_empty() && !dirs.contains(&id))
@@ -178,12 +183,12 @@ impl Keeper {
     /// Others could lead what this broker cannot serve, and the controller does not have them: it does when the broker is
     /// gone.
     fn halt_if_leading(&self, keys: &[Key]) -> Option<()> {
-        let node = self.node.config.node_id;
+        let node = self.monitor.config.node_id;
         let is_held_up = |it: &Partition| it.leader == Some(node) && it.isr.len() > 1;
-        if !any_of(&self.node.metadata.image(), keys, is_held_up) {
+        if !any_of(&self.monitor.metadata.image(), keys, is_held_up) {
             return Some(());
         }
-        self.node.halt.call(format!(
+        self.monitor.halt.call(format!(
             "log directory {} failed, and the controller did not move the leadership of its partitions \
              within log.dir.failure.timeout.ms",
             self.slot.path.display()
@@ -193,7 +198,7 @@ impl Keeper {
 
     /// Tries again and again, first after a pause.
     fn bring_back(&self, failed_at: Instant, mut pause: Duration) -> Option<()> {
-        let backoff = self.node.config.disks.retry_backoff;
+        let backoff = self.monitor.config.disks.retry_backoff;
         loop {
             let began = Instant::now();
             while began.elapsed() < pause {
@@ -220,12 +225,12 @@ impl Keeper {
     }
 
     fn give_up_in_time(&self, failed_at: Instant) {
-        let delay = self.node.running.config().disks.rebuild_delay;
+        let delay = self.monitor.running.config().disks.rebuild_delay;
         if delay.is_none_or(|delay| failed_at.elapsed() < delay) {
             self.slot.hope();
         } else if !self.slot.is_given_up() {
             self.slot.give_up();
-            self.replicas().make_lost_anew(&self.node.metadata.image());
+            self.replicas().make_lost_anew(&self.monitor.metadata.image());
         }
     }
 }

@@ -22,8 +22,8 @@ use storage::Disk;
 
 use super::Replicas;
 use super::threads::{Stop, join_all, spawn_as};
-use crate::dispatch::Node;
 use crate::metadata::Loader;
+use crate::replicas::DiskMonitor;
 use doubts::Doubts;
 use keeper::Keeper;
 pub(super) use mounts::Identity;
@@ -71,7 +71,7 @@ impl Replicas {
     /// Starts a keeper for each directory. A broker with one cannot do without it, and has none.
     pub(crate) fn start_keepers(
         &self,
-        node: &Arc<Node>,
+        monitor: &Arc<DiskMonitor>,
         loader: &Loader,
         disk: &Arc<dyn Disk>,
     ) -> std::io::Result<()> {
@@ -79,9 +79,9 @@ impl Replicas {
             return Ok(());
         }
         for (number, slot) in self.dirs.slots().iter().enumerate() {
-            let mut keeper = Keeper::new(node.clone(), loader.clone(), disk.clone(), slot.clone());
+            let mut keeper = Keeper::new(monitor.clone(), loader.clone(), disk.clone(), slot.clone());
             let keep = move || while keeper.see_through_one_outage().is_some() {};
-            let thread = spawn_as(&node.halt, "keeper", format!("keeper-{number}"), keep)?;
+            let thread = spawn_as(&monitor.halt, "keeper", format!("keeper-{number}"), keep)?;
             self.keepers.threads.lock().push(thread);
         }
         Ok(())

@@ -15,11 +15,10 @@ use super::keeper::{Keeper, SOON};
 use super::slots::Slot;
 use super::{Key, mounts};
 use crate::descriptors::Descriptors;
-use crate::dispatch::Node;
 use crate::replicas::dir::HostedDir;
 use crate::replicas::load::{is_replica, load_again, topic_config};
 use crate::replicas::table::{Hosted, Topics};
-use crate::replicas::{OpenReplicas, Replicas};
+use crate::replicas::{DiskMonitor, OpenReplicas, Replicas};
 use crate::running::Reconfigured as _;
 use crate::storage_dirs::{OpenedDir, is_formatted, open_again, open_dir, random_uuid};
 
@@ -82,7 +81,8 @@ impl Keeper {
         if !is_formatted(&*self.disk, path).map_err(words)? {
             self.format()?;
         }
-        let opened = open_again(&self.disk, &self.node.config, &self.node.cluster_id, path).map_err(words)?;
+        let opened =
+            open_again(&self.disk, &self.monitor.config, &self.monitor.cluster_id, path).map_err(words)?;
         match self.replicas().dirs.works(opened.directory_id) {
             true => Err("it has the same directory.id as another log directory; empty it".to_owned()),
             false => Ok(opened),
@@ -98,7 +98,7 @@ impl Keeper {
                  disk"
             )
         })?;
-        let was = mounts::noted_mount_point(disk, &self.node.config.metadata_log_dir, path);
+        let was = mounts::noted_mount_point(disk, &self.monitor.config.metadata_log_dir, path);
         mounts::check_new_disk(&entries, was.as_deref(), mounts::mount_point(path).as_deref())?;
         let log_dir = open_dir(&self.disk, path).map_err(words)?;
         if log_dir.meta_properties().map_err(words)?.is_some() {
@@ -110,8 +110,8 @@ impl Keeper {
         }
         let directory_id = random_uuid().map_err(words)?;
         let meta = MetaProperties {
-            cluster_id: self.node.cluster_id.to_string(),
-            node_id: self.node.config.node_id,
+            cluster_id: self.monitor.cluster_id.to_string(),
+            node_id: self.monitor.config.node_id,
             directory_id: Some(directory_id),
         };
         log_dir.write_meta_properties(&meta).map_err(words)?;
@@ -130,14 +130,14 @@ impl Keeper {
     }
 
     fn recover(&self, opened: &OpenedDir, dir: &Arc<HostedDir>) -> Result<Recovered, String> {
-        let (replicas, image) = (self.replicas(), self.node.metadata.image());
+        let (replicas, image) = (self.replicas(), self.monitor.metadata.image());
         self.check_only_copies(opened, &image)?;
         self.slot
             .tell("it is accessible again; log recovery is in progress".to_owned());
         let open = OpenReplicas {
             opening: Arc::default(),
-            config: self.node.running.config(),
-            halt: self.node.halt.clone(),
+            config: self.monitor.running.config(),
+            halt: self.monitor.halt.clone(),
             dirs: replicas.dirs.iter().filter_map(|dir| as_opened(dir)).collect(),
             image: image.clone(),
             descriptors: Descriptors::of_process(),
@@ -152,7 +152,7 @@ impl Keeper {
         for (topic, index, partition) in image.topics.partitions() {
             let key = (topic.id, index);
             let found = topics.partition(topic.id, index);
-            let is_assigned = partition.directory_of(self.node.config.node_id) == Some(dir.id());
+            let is_assigned = partition.directory_of(self.monitor.config.node_id) == Some(dir.id());
             if found.is_none() && (!is_assigned || replicas.partition_by_id(topic.id, index).is_some()) {
                 continue;
             }
@@ -194,7 +194,7 @@ impl Keeper {
         let (live, future) = (of_kind(FolderKind::Live), of_kind(FolderKind::Future));
         for (topic, index, partition) in image.topics.partitions() {
             let name = TopicPartition::new(topic.name.clone(), index);
-            let is_assigned = partition.directory_of(self.node.config.node_id) == Some(id);
+            let is_assigned = partition.directory_of(self.monitor.config.node_id) == Some(id);
             let is_there = live.contains(&name) || self.replicas().partition_by_id(topic.id, index).is_some();
             if !is_assigned || is_there || partition.leader.is_some() {
                 continue;
@@ -206,7 +206,7 @@ impl Keeper {
                 ));
             }
             let had_records = self.counted_in(id, (topic.id, index)) > Some(Offset::ZERO);
-            if had_records && !topic_config(image, &self.node.config, &topic.name).unclean_election {
+            if had_records && !topic_config(image, &self.monitor.config, &topic.name).unclean_election {
                 return Err(format!(
                     "the directory of {name} is missing and the partition has no leader; restore the \
                      directory, or discard its records with `gracchus config set --topic {} \
@@ -222,7 +222,7 @@ impl Keeper {
     fn hand_over(&self, recovered: Recovered) -> Option<Result<(), String>> {
         let mut waiting = recovered.doubtful.clone();
         loop {
-            let image = self.node.metadata.image();
+            let image = self.monitor.metadata.image();
             let waits = |key: &Key| {
                 partition_in(&image, *key).is_some_and(|it| !self.replicas().may_have_less(*key, it))
             };
@@ -246,7 +246,7 @@ impl Keeper {
             return Some(Err(words(error)));
         }
         let slot = self.slot.clone();
-        self.on_loader(move |node| node.replicas().adopt(node, &slot, &recovered))?;
+        self.on_loader(move |monitor| monitor.replicas.adopt(monitor, &slot, &recovered))?;
         self.replicas().take_up_moves();
         Some(Ok(()))
     }
@@ -276,12 +276,12 @@ fn has_all(name: &TopicPartition, found: Option<&Hosted>, counted: Option<Offset
 
 impl Replicas {
     /// Takes a directory into use. On the loader's thread: the metadata may have changed since its logs were opened.
-    fn adopt(&self, node: &Arc<Node>, slot: &Slot, recovered: &Recovered) {
-        let (dir, image) = (&recovered.dir, node.metadata.image());
+    fn adopt(&self, monitor: &DiskMonitor, slot: &Slot, recovered: &Recovered) {
+        let (dir, image) = (&recovered.dir, monitor.metadata.image());
         dir.count_as_online();
         slot.put_back(dir.clone());
-        self.reconfigure(&node.running.config());
-        if let Err(error) = dir.start_threads().and_then(|()| self.scrub(dir, node)) {
+        self.reconfigure(&monitor.running.config());
+        if let Err(error) = dir.start_threads().and_then(|()| self.scrub(dir, monitor)) {
             dir.fail(&format!("cannot start a thread: {error}"));
         }
         let offline = self.offline();

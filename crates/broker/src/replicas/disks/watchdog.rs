@@ -14,11 +14,10 @@ use std::time::{Duration, Instant};
 use storage::LogDir;
 
 use super::probe::Probe;
-use crate::dispatch::Node;
-use crate::replicas::Replicas;
 use crate::replicas::dir::HostedDir;
 use crate::replicas::log_summary::PartitionList;
 use crate::replicas::threads::{join_all, spawn};
+use crate::replicas::{DiskMonitor, Replicas};
 
 /// The ticks in `log.dir.hang.timeout.ms`.
 const TIMEOUT_TICKS: u32 = 20;
@@ -27,15 +26,19 @@ const PROBE_TICKS: u32 = 4;
 
 impl Replicas {
     /// Starts the watchdog, unless it is turned off.
-    pub(crate) fn start_watchdog(&self, node: &Arc<Node>, metadata_dir: &Arc<LogDir>) -> std::io::Result<()> {
-        if node.config.disks.hang_timeout.is_zero() {
+    pub(crate) fn start_watchdog(
+        &self,
+        monitor: &Arc<DiskMonitor>,
+        metadata_dir: &Arc<LogDir>,
+    ) -> std::io::Result<()> {
+        if monitor.config.disks.hang_timeout.is_zero() {
             return Ok(());
         }
         let watchdog = Watchdog {
-            node: node.clone(),
+            monitor: monitor.clone(),
             dirs: vec![Watched::new(metadata_dir.clone())],
         };
-        let thread = spawn(&node.halt, "disk-watchdog", move || watchdog.run())?;
+        let thread = spawn(&monitor.halt, "disk-watchdog", move || watchdog.run())?;
         self.keepers.threads.lock().push(thread);
         Ok(())
     }
@@ -121,7 +124,7 @@ impl Drop for Watched {
 }
 
 struct Watchdog {
-    node: Arc<Node>,
+    monitor: Arc<DiskMonitor>,
     /// The first is the directory of the metadata log.
     dirs: Vec<Watched>,
 }
@@ -133,8 +136,8 @@ impl Watchdog {
 
     /// Starts a probe of each directory, and watches them until the next is due. `None` when the broker stops.
     fn probe_once(&mut self) -> Option<()> {
-        let replicas = self.node.replicas().clone();
-        let tick = (self.node.config.disks.hang_timeout / TIMEOUT_TICKS).max(Duration::from_millis(1));
+        let replicas = self.monitor.replicas.clone();
+        let tick = (self.monitor.config.disks.hang_timeout / TIMEOUT_TICKS).max(Duration::from_millis(1));
         self.follow_dirs(&replicas);
         // A hang is followed to its end: the broker shares no ISR once it has withdrawn.
         let is_stalled = self.dirs.iter().any(|dir| dir.stalled_ticks() > 0);
@@ -158,7 +161,7 @@ impl Watchdog {
 
     /// Takes in the directories that work, and lets go of those that have failed.
     fn follow_dirs(&mut self, replicas: &Replicas) {
-        let metadata_dir = &self.node.config.metadata_log_dir;
+        let metadata_dir = &self.monitor.config.metadata_log_dir;
         self.dirs
             .retain(|dir| !dir.is_done() || dir.log_dir.path() == metadata_dir);
         for hosted in replicas.dirs.working() {
@@ -174,19 +177,19 @@ impl Watchdog {
     }
 
     fn shares_an_isr(&self) -> bool {
-        let (image, id) = (self.node.metadata.image(), self.node.config.node_id);
+        let (image, id) = (self.monitor.metadata.image(), self.monitor.config.node_id);
         let mut partitions = image.topics.partitions();
         image.cluster.brokers().nth(1).is_some()
             && partitions.any(|(_, _, it)| it.isr.len() > 1 && it.isr.contains(&id))
     }
 
     fn act(&mut self) {
-        let config = &self.node.config;
+        let config = &self.monitor.config;
         let responds = |dir: &Watched| !dir.is_failed() && dir.stalled_ticks() < TIMEOUT_TICKS / 2;
         // Failing the last directory would halt the node.
         let has_spare = self.dirs.first().is_some_and(responds)
             && self.dirs.iter().any(|dir| dir.hosted.is_some() && responds(dir));
-        let image = self.node.metadata.image();
+        let image = self.monitor.metadata.image();
         let registered = image.cluster.broker(config.node_id).map(|it| &it.log_dirs);
         let is_known_as_failed = |dir: &Watched| {
             let both = registered.zip(dir.hosted.as_ref());
@@ -209,21 +212,21 @@ impl Watchdog {
     }
 
     fn set_withdrawn(&self, cause: Option<&LogDir>) {
-        if *self.node.withdrawn.borrow() == cause.is_some() {
+        if *self.monitor.withdrawn.borrow() == cause.is_some() {
             return;
         }
-        self.node.withdrawn.send_replace(cause.is_some());
+        self.monitor.withdrawn.send_replace(cause.is_some());
         // The next heartbeat leaves at once.
-        if let Some(dir) = self.node.replicas().dirs.first() {
+        if let Some(dir) = self.monitor.replicas.dirs.first() {
             dir.tell_news();
         }
         match cause {
             Some(dir) => {
                 let path = dir.path().display();
-                let timeout_ms = u64::try_from(self.node.config.disks.hang_timeout.as_millis());
+                let timeout_ms = u64::try_from(self.monitor.config.disks.hang_timeout.as_millis());
                 let timeout_ms = timeout_ms.unwrap_or(u64::MAX);
                 // From the metadata: a thread that hangs on the disk may hold the replicas' locks.
-                let (image, id) = (self.node.metadata.image(), self.node.config.node_id);
+                let (image, id) = (self.monitor.metadata.image(), self.monitor.config.node_id);
                 let own = image
                     .topics
                     .partitions()
@@ -248,4 +251,38 @@ impl Watchdog {
 }
 
 #[cfg(test)]
-mod tests;
+mod tests {
+    use super::*;
+    use crate::replicas::fixture::{Fixture, append};
+
+    // Without `syncfs`, thousands of partitions are synced one after the other.
+    #[test]
+    fn a_long_round_is_no_hang_while_its_syncs_return() {
+        let mut fixture = Fixture::new();
+        fixture.topic("t", 1, &[]);
+        let partition = fixture.replicas().partition("t", 0).unwrap();
+        partition.never_sync();
+        let dir = partition.dir().clone();
+        let mut watched = Watched::new(dir.log_dir().clone());
+        watched.hosted = Some(dir.clone());
+        let began = Instant::now();
+        let mut tick = || {
+            dir.queue.lock().busy_since = Some(began);
+            watched.tick();
+            watched.stalled_ticks()
+        };
+        for _ in 0..4 {
+            append(&partition, replication::Acks::Leader).unwrap();
+            dir.sync_files(std::slice::from_ref(&partition));
+            assert_eq!(tick(), 0);
+        }
+        let deadline = Instant::now() + 3 * testkit::PATIENCE;
+        while tick() == 0 {
+            assert!(
+                Instant::now() < deadline,
+                "a round that makes no progress is a hang"
+            );
+            std::thread::sleep(Duration::from_millis(5));
+        }
+    }
+}

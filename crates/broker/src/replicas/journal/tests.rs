@@ -8,8 +8,8 @@ use storage::{Disk, RealDisk, SimDisk, SimFaults};
 
 use super::super::fixture::Fixture;
 use super::super::syncer::sync_now;
-use super::super::tests::append_value;
 use super::*;
+use crate::replicas::fixture::append_value;
 
 /// A node with a journal, and partitions none of which is synced unless a test asks for it.
 struct Journaling {

@@ -10,8 +10,8 @@ use tempfile::TempDir;
 use wire::internal::metadata_log::PartitionChangeRecord;
 
 use super::super::fixture::Fixture;
-use super::super::tests::{append, commit};
 use super::*;
+use crate::replicas::fixture::{append, commit};
 
 const FIRST: Uuid = Uuid([1; 16]);
 const SECOND: Uuid = Uuid([2; 16]);

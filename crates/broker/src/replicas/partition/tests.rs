@@ -1,8 +1,8 @@
 //! Who waits for the syncs of a partition.
 
 use super::super::fixture::Fixture;
-use super::super::tests::append;
 use super::*;
+use crate::replicas::fixture::append;
 
 /// Who would wait for an append, and for a new watch.
 fn needs(partition: &Arc<HostedPartition>, acks: Acks) -> (SyncNeed, SyncNeed) {

@@ -11,7 +11,7 @@ use storage::{Check, Findings, RepairError, SealedSegment};
 
 use super::mend::NotMended;
 use super::{HostedPartition, Scrubber};
-use crate::dispatch::now_ms;
+use crate::clock::now_ms;
 use crate::metrics::Metrics;
 
 /// The pause between two attempts doubles from the one to the other.

@@ -1,8 +1,8 @@
 //! The other replicas of a partition, read as a consumer reads them: followers answer too (KIP-392), with committed records
 //! only, and nobody takes the request for the progress of a follower.
 
+use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
-use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -10,8 +10,10 @@ use model::{BrokerId, ErrorCode, LeaderEpoch, Offset};
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchResponse, FetchTopic};
 
 use super::HostedPartition;
-use crate::dispatch::Node;
-use crate::peers::{Address, Lane};
+use crate::config::NodeConfig;
+use crate::metadata::MetadataCache;
+use crate::peers::{Address, Lane, Peers};
+use crate::replicas::DiskMonitor;
 
 const FETCH_BYTES: i32 = 1 << 20;
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -29,22 +31,29 @@ pub(super) struct Holder {
 }
 
 /// See the module.
-pub(super) struct Copies(Weak<Node>);
+pub(super) struct Copies {
+    config: Arc<NodeConfig>,
+    metadata: Arc<MetadataCache>,
+    peers: Arc<Peers>,
+}
 
 impl Copies {
-    pub(super) fn of(node: &Arc<Node>) -> Copies {
-        Copies(Arc::downgrade(node))
+    pub(super) fn of(monitor: &DiskMonitor) -> Copies {
+        Copies {
+            config: monitor.config.clone(),
+            metadata: monitor.metadata.clone(),
+            peers: monitor.peers.clone(),
+        }
     }
 
     /// Those in sync first; `None` where the metadata does not have the partition.
     pub(super) fn holders(&self, hosted: &HostedPartition) -> Option<Vec<Holder>> {
-        let node = self.0.upgrade()?;
-        let image = node.metadata.image();
+        let image = self.metadata.image();
         let (topic_id, index) = hosted.key();
         let partition = image.topics.by_id(topic_id)?.partition(index)?;
         let holder = |id: &BrokerId| {
             let broker = image.cluster.broker(*id).filter(|broker| !broker.fenced);
-            let endpoint = broker.and_then(|broker| broker.endpoint(&node.config.inter_broker_listener));
+            let endpoint = broker.and_then(|broker| broker.endpoint(&self.config.inter_broker_listener));
             Holder {
                 id: *id,
                 is_in_sync: partition.isr.contains(id),
@@ -55,7 +64,7 @@ impl Copies {
                 leader_epoch: partition.leader_epoch,
             }
         };
-        let others = partition.replicas.iter().filter(|id| **id != node.config.node_id);
+        let others = partition.replicas.iter().filter(|id| **id != self.config.node_id);
         let mut holders: Vec<Holder> = others.map(holder).collect();
         holders.sort_by_key(|holder| !holder.is_in_sync);
         Some(holders)
@@ -86,10 +95,9 @@ impl Copies {
             ..FetchRequest::default()
         };
         let (sender, receiver) = sync_channel(1);
-        let peers = self.0.upgrade().ok_or(STOPS)?.peers.clone();
         // It is called whatever happens.
         let done = move |answer| drop(sender.send(answer));
-        peers.ask(address, Lane::Repair, TIMEOUT, |_| request, done);
+        self.peers.ask(address, Lane::Repair, TIMEOUT, |_| request, done);
         while !partition.dir().scrubber.is_stopped() {
             if let Ok(answer) = receiver.recv_timeout(LOOK_EVERY) {
                 return records_of(answer.map_err(|error| error.to_string())?.1);

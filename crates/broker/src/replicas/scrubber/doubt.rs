@@ -9,7 +9,7 @@ use model::Offset;
 use wire::records::{BatchError, entries};
 
 use super::HostedPartition;
-use crate::dispatch::steady_ms;
+use crate::clock::steady_ms;
 
 /// So often are the same records given out within [`WINDOW_MS`] before they are looked at.
 const TIMES: u32 = 3;

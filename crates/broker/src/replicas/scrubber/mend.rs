@@ -8,7 +8,7 @@ use storage::{Filling, Findings, Likeness, LogToClean, Repair, RepairError, Repa
 
 use super::copies::Holder;
 use super::{HostedPartition, Scrubber};
-use crate::dispatch::now_ms;
+use crate::clock::now_ms;
 
 /// How long an exchange that is decided waits for what it lacks.
 const PAUSE: Duration = Duration::from_millis(100);

@@ -21,9 +21,9 @@ use super::Replicas;
 use super::dir::HostedDir;
 use super::partition::HostedPartition;
 use crate::config::ScrubberConfig;
-use crate::dispatch::Node;
+use crate::log_limit::LogLimit;
 use crate::metrics::Metrics;
-use crate::network::LogLimit;
+use crate::replicas::DiskMonitor;
 use case::Case;
 use copies::Copies;
 pub(super) use doubt::Rereads;
@@ -76,15 +76,15 @@ impl ScrubberInbox {
 
 impl Replicas {
     /// Starts the threads; they end with the others.
-    pub(crate) fn start_scrubbing(&self, node: &Arc<Node>) -> std::io::Result<()> {
-        self.dirs.iter().try_for_each(|dir| self.scrub(dir, node))
+    pub(crate) fn start_scrubbing(&self, monitor: &DiskMonitor) -> std::io::Result<()> {
+        self.dirs.iter().try_for_each(|dir| self.scrub(dir, monitor))
     }
 
     /// Starts the thread of one directory.
-    pub(super) fn scrub(&self, dir: &Arc<HostedDir>, node: &Arc<Node>) -> std::io::Result<()> {
+    pub(super) fn scrub(&self, dir: &Arc<HostedDir>, monitor: &DiskMonitor) -> std::io::Result<()> {
         let mut scrubber = Scrubber {
             dir: dir.clone(),
-            copies: Copies::of(node),
+            copies: Copies::of(monitor),
             metrics: self.metrics.clone(),
             passes: Passes::new(),
             cases: BTreeMap::new(),

@@ -47,7 +47,7 @@ impl SetupArgs {
             machine.check_mounted(dir)?;
         }
         broker::check_listeners(config)?;
-        let Some(options) = given.format_options(config)? else {
+        let Some(options) = given.format_options(config).map_err(broker::StartError::from)? else {
             return Ok(());
         };
         let disk: Arc<dyn Disk> = Arc::new(RealDisk);

@@ -19,13 +19,15 @@ use wire::{Message, Records};
 use super::delete_records::delete_records;
 use super::guide::Guide;
 use super::list_offsets::list_offsets;
+use crate::dispatch::testing::{answer, ask_again};
 use crate::dispatch::{Reply, now_ms};
 use crate::replicas::Replicas;
-use crate::replicas::fixture::{Fixture, answer, ask_again};
+use crate::replicas::fixture::Fixture;
 
 mod copies;
 mod delete_records;
 mod fetch;
+mod followers;
 mod guide;
 mod list_offsets;
 mod offset_for_leader_epoch;

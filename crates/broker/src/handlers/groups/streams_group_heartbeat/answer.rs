@@ -6,7 +6,8 @@ use std::sync::Arc;
 use coordinator::{Endpoint, Endpoints, InternalTopic, Role, Status, StreamsMembership, by_subtopology};
 use wire::Str;
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig};
-use wire::messages::streams_group_heartbeat::{self as told, StreamsGroupHeartbeatResponse as Response};
+use wire::messages::streams_group_heartbeat as told;
+use wire::messages::streams_group_heartbeat::StreamsGroupHeartbeatResponse as Response;
 
 use super::super::text;
 use crate::cluster::{Attempt, create};
@@ -94,7 +95,12 @@ fn explain(membership: &mut StreamsMembership, why: &str) {
 }
 
 async fn make(node: &Arc<Node>, context: &RequestContext, missing: &[InternalTopic]) -> Attempt {
-    let not_made = create(node, Some(context), missing.iter().map(creatable).collect()).await;
+    let not_made = create(
+        &node.cluster,
+        Some(context),
+        missing.iter().map(creatable).collect(),
+    )
+    .await;
     let image = node.metadata.image();
     if missing.iter().all(|it| image.topics.by_name(&it.name).is_some()) {
         return Attempt::Made;

@@ -1,0 +1,96 @@
+//! Broker 2 leads a partition that broker 1, the controller, follows. Then a disk of broker 2 hangs.
+//!
+//! On a loaded machine the short timeout may also expire before that, so the tests wait for outcomes and assert no more.
+
+use model::BrokerId;
+
+use crate::replicas::fixture::batch;
+use crate::tests::hanging_disk::{HangingBroker, produce_request, wait_until};
+
+const TIMEOUT: (&str, &str) = ("log.dir.hang.timeout.ms", "1000");
+
+fn cluster(log_dirs: &[&str]) -> (HangingBroker, HangingBroker) {
+    let controller = HangingBroker::start(&["a"], &[("balancer.enable", "false")]);
+    let address = controller.address_of("CONTROLLER").to_string();
+    let settings = [
+        ("process.roles", "broker"),
+        ("node.id", "2"),
+        ("listeners", "PLAINTEXT://127.0.0.1:0"),
+        ("controller.quorum.bootstrap.servers", &address),
+        ("log.dir.retry.backoff.ms", "20"),
+        ("log.dir.failure.timeout.ms", "600000"),
+        TIMEOUT,
+    ];
+    let broker = HangingBroker::start(log_dirs, &settings);
+    (controller, broker)
+}
+
+/// The leader and the size of the ISR.
+fn leadership(controller: &HangingBroker) -> Option<(BrokerId, usize)> {
+    let image = controller.node().metadata.image();
+    let partition = image.topics.by_name("t")?.partition(0)?;
+    Some((partition.leader?, partition.isr.len()))
+}
+
+fn expect_failover(controller: &HangingBroker) {
+    wait_until(|| leadership(controller) == Some((BrokerId(1), 1)));
+    let response = controller.connect().call(9, &produce_request(batch(b"goes on")));
+    assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+}
+
+#[test]
+fn a_broker_whose_only_disk_hangs_withdraws_until_it_responds() {
+    let (controller, broker) = cluster(&["a"]);
+    broker.create_topic(&[2, 1]);
+    let mut client = broker.connect();
+    broker.hang("a");
+    expect_failover(&controller);
+    client.assert_closed();
+    broker.connect().assert_closed();
+
+    broker.release();
+    wait_until(|| leadership(&controller).is_some_and(|(_, isr)| isr == 2));
+}
+
+#[test]
+fn a_sync_of_one_partition_that_hangs_is_noticed_though_the_probe_passes() {
+    let (controller, broker) = cluster(&["a"]);
+    broker.create_topic(&[2, 1]);
+    let partition = broker.node().replicas().partition("t", 0).unwrap();
+    broker.hang("a/t-0");
+    wait_until(|| {
+        crate::replicas::fixture::append(&partition, replication::Acks::Leader).is_ok()
+            || leadership(&controller).is_some_and(|(leader, _)| leader == BrokerId(1))
+    });
+    // Where broker 1 leads already, this is what broker 2 has to sync.
+    controller.connect().send(9, &produce_request(batch(b"follows")));
+    expect_failover(&controller);
+}
+
+#[test]
+fn a_second_directory_that_hangs_is_failed_and_comes_back() {
+    let (controller, broker) = cluster(&["a", "b"]);
+    broker.create_topic(&[2, 1]);
+    let replicas = broker.node().replicas();
+    broker.hang("b");
+    wait_until(|| replicas.failed_dirs().len() == 1);
+    wait_until(|| {
+        let image = controller.node().metadata.image();
+        let registered = image.cluster.broker(BrokerId(2));
+        registered.is_some_and(|it| it.log_dirs.len() == 1 && !it.fenced)
+    });
+    broker.release();
+    wait_until(|| replicas.working_dirs().len() == 2);
+}
+
+#[test]
+fn a_single_node_waits_for_its_disk() {
+    let broker = HangingBroker::start(&["a"], &[("log.dir.hang.timeout.ms", "1")]);
+    broker.create_topic(&[1]);
+    let mut client = broker.connect();
+    broker.hang("a");
+    let id = client.send(9, &produce_request(batch(b"waits")));
+    client.assert_silent();
+    broker.release();
+    assert_eq!(client.next_answered(), Some(id));
+}
