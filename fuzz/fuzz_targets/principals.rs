@@ -11,7 +11,7 @@ mod cipher;
 mod der;
 #[path = "../../crates/identity/src/gssapi/messages.rs"]
 mod messages;
-#[path = "../../crates/broker/src/secured/principal.rs"]
+#[path = "../../server/config/src/secured/principal.rs"]
 mod principal;
 #[path = "../../crates/identity/src/gssapi/rules.rs"]
 mod rules;

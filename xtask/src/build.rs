@@ -87,7 +87,11 @@ impl Drop for BuildAhead {
 /// Fails unless [`FEATURES`] gives each dependency the features that it has in a test of the workspace, and only tests
 /// use those that are for tests.
 pub(crate) fn check_features() -> Result<()> {
-    let is_shipped = |it: &&Source| it.path.starts_with("core/") || it.path.starts_with("crates/");
+    let is_shipped = |it: &&Source| {
+        ["core/", "server/", "crates/"]
+            .iter()
+            .any(|top| it.path.starts_with(top))
+    };
     for source in Source::read_tree(&root())?.iter().filter(is_shipped) {
         if let Some(name) = FOR_TESTS.iter().find(|name| source.mentions(name)) {
             bail!(

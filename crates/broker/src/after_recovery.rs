@@ -3,13 +3,12 @@
 //! log that was lost may have made, moved and deleted partitions. Nothing is deleted on the word of such metadata, and nothing
 //! that is missing is taken for empty.
 
+use broker_api::dispatch::Node;
+use broker_config::storage_dirs::{OpenedDirs, StorageDirsError, random_uuid};
+use broker_replicas::Replicas;
 use metadata::Image;
 use model::{CLUSTER_METADATA, Uuid};
 use storage::{FolderKind, PartitionFolder};
-
-use crate::dispatch::Node;
-use crate::replicas::Replicas;
-use crate::storage_dirs::{OpenedDirs, StorageDirsError, random_uuid};
 
 /// Whether there was a recovery since this broker has last registered.
 fn is_first(node: &Node, image: &Image) -> bool {

@@ -3,15 +3,16 @@
 
 use std::time::Duration;
 
-use coordinator::{GroupConfig, ShareConfig, Topology, TransactionConfig};
-
-use crate::dispatch::ELEMENT_BYTES_MAX;
-use crate::handlers::groups::streams_group_heartbeat::{MAX_HOST_BYTES, MAX_TASKS};
-use crate::handlers::share::share_group_heartbeat::MEMBER_ID_MAX;
-use crate::handlers::transactions::list_transactions::MATCHING_MAX;
-use crate::pattern::OF_NAMES;
-use crate::share_partitions::{SESSION_PARTITIONS_MAX, SHARE_PARTITIONS_MAX, UNKNOWN_PARTITIONS_MAX};
 use Most::{Bytes, Count, Key, KeyOr, Range, Time};
+use broker_api::dispatch::ELEMENT_BYTES_MAX;
+use broker_api::handlers::groups::streams_group_heartbeat::{MAX_HOST_BYTES, MAX_TASKS};
+use broker_api::handlers::share::share_group_heartbeat::MEMBER_ID_MAX;
+use broker_api::handlers::transactions::list_transactions::MATCHING_MAX;
+use broker_config::pattern::OF_NAMES;
+use broker_coordinators::share_partitions::{
+    SESSION_PARTITIONS_MAX, SHARE_PARTITIONS_MAX, UNKNOWN_PARTITIONS_MAX,
+};
+use coordinator::{GroupConfig, ShareConfig, Topology, TransactionConfig};
 
 /// How much of something there may be.
 #[derive(Clone, Copy, Debug)]

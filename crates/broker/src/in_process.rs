@@ -7,16 +7,16 @@ use std::task::{Context, Poll, Wake, Waker};
 use std::thread::Thread;
 use std::time::{Duration, Instant};
 
+use broker_api::handlers::APIS;
+use broker_api::service::ApiService;
+use broker_config::{ListenerUse, NodeConfig};
+use broker_network::Service as _;
+use broker_network::request::{ConnectionInfo, ListenerInfo, Outcome, Pending, Proof};
 use bytes::Bytes;
 use storage::Disk;
 use wire::Segment;
 
 use crate::broker::{Parts, start_parts};
-use crate::config::{ListenerUse, NodeConfig};
-use crate::handlers::APIS;
-use crate::network::Service as _;
-use crate::request::{ConnectionInfo, ListenerInfo, Outcome, Pending, Proof};
-use crate::service::ApiService;
 use crate::start_error::StartError;
 
 /// The node, with one connection that never ends.
@@ -121,6 +121,7 @@ impl Wake for Unpark {
 
 #[cfg(test)]
 mod tests {
+    use broker_config::format::{FormatOptions, format};
     use storage::SimDisk;
     use wire::api::ApiKey;
     use wire::header::RequestHeader;
@@ -128,7 +129,6 @@ mod tests {
     use wire::{Message, Writer};
 
     use super::*;
-    use crate::format::{FormatOptions, format};
 
     #[test]
     fn a_node_on_a_disk_in_memory_answers_on_the_callers_thread() {

@@ -5,14 +5,14 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
+use broker_api::dispatch::Node;
+use broker_config::secured::web::{Https, of_this_node};
+use broker_config::{NodeConfig, Properties};
+use broker_network::request::ListenerInfo;
+use broker_replicas::{AskRegistry, DirFacts, Repairs};
 use transport::tls::rustls::ServerConfig;
 
-use crate::config::{NodeConfig, Properties};
-use crate::dispatch::Node;
 use crate::exporter::Hour;
-use crate::replicas::{AskRegistry, DirFacts, Repairs};
-use crate::request::ListenerInfo;
-use crate::secured::web::{Https, of_this_node};
 
 /// The TLS of the next connection.
 type Certificate = Arc<dyn Fn() -> Arc<ServerConfig> + Send + Sync>;
@@ -136,12 +136,12 @@ impl Inside {
 
 #[cfg(test)]
 mod tests {
+    use broker_config::format::{FormatOptions, format};
     use storage::{Disk, RealDisk};
     use transport::tls::self_made;
 
     use super::*;
     use crate::Broker;
-    use crate::format::{FormatOptions, format};
 
     fn start(dir: &std::path::Path, more: &[(&str, &str)]) -> Broker {
         let config = NodeConfig::from_properties(testkit::settings_in(dir, more)).unwrap();

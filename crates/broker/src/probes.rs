@@ -10,6 +10,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
+use broker_api::dispatch::Node;
+use broker_config::CollectorConfig;
+use broker_replicas::Opening;
+use broker_runtime::metrics::{self, page};
 use http_body_util::Full;
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CONTENT_TYPE, HeaderValue};
@@ -26,12 +30,8 @@ use tokio::sync::Notify;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
-use crate::config::CollectorConfig;
-use crate::dispatch::Node;
 use crate::exporter;
 use crate::lifecycle::RestartQuery;
-use crate::metrics::{self, page};
-use crate::replicas::Opening;
 
 /// Probes that are answered at one time.
 const CONNECTIONS: usize = 64;
@@ -423,14 +423,14 @@ mod tests {
     use std::io::{Read as _, Write as _};
     use std::net::SocketAddr;
 
+    use broker_config::NodeConfig;
+    use broker_config::format::{FormatOptions, InitialControllers, format};
+    use broker_runtime::clock::now_ms;
     use storage::{Disk, RealDisk};
     use testkit::free_address;
 
     use super::*;
     use crate::broker::Broker;
-    use crate::clock::now_ms;
-    use crate::config::NodeConfig;
-    use crate::format::{FormatOptions, InitialControllers, format};
 
     /// The status and the text of an answer; nothing where nobody listens.
     fn ask(address: SocketAddr, path: &str) -> Option<(u16, String)> {

@@ -3,12 +3,12 @@
 use std::io;
 use std::ops::ControlFlow;
 
+use broker_config::NodeConfig;
 use tokio::runtime::Builder;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::oneshot;
 
 use crate::broker::Broker;
-use crate::config::NodeConfig;
 use crate::start_error::StartError;
 
 /// How a node ended that had started.

@@ -1,14 +1,13 @@
 //! Why a node does not start.
 
+use broker_cluster::controller::OpenControllerError;
+use broker_config::ConfigErrors;
+use broker_config::format::FirstStartError;
+use broker_config::storage_dirs::StorageDirsError;
+use broker_network::BindError;
+use broker_replicas::ReplicasError;
 use model::ErrorCode;
 use rustix::io::Errno;
-
-use crate::config::ConfigErrors;
-use crate::controller::OpenControllerError;
-use crate::format::FirstStartError;
-use crate::network::BindError;
-use crate::replicas::ReplicasError;
-use crate::storage_dirs::StorageDirsError;
 
 /// Why a node does not start, or does not go on. Each is one line that says what to do.
 #[derive(Debug, thiserror::Error)]

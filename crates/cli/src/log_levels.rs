@@ -5,6 +5,8 @@ use parking_lot::Mutex;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
 
+use crate::log_targets::with_layers;
+
 /// The parts of this program that log.
 pub(crate) const PARTS: [&str; 19] = [
     "broker",
@@ -126,6 +128,7 @@ fn is_part(name: &str) -> bool {
 
 /// The filter that some choices come to. ZooKeeper's library tells of each attempt at each server: that is for who debugs.
 pub(crate) fn env_filter(choices: &str) -> EnvFilter {
+    let choices = with_layers(choices);
     match choices
         .split(',')
         .any(|choice| matches!(choice, "debug" | "trace"))

@@ -15,6 +15,7 @@ mod log_fields;
 mod log_json;
 mod log_levels;
 mod log_line;
+mod log_targets;
 mod output;
 mod perf;
 mod reference;

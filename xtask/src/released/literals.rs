@@ -8,6 +8,7 @@ use crate::tidy::Source;
 /// The metrics of the node and of the libraries.
 pub(super) fn metrics(sources: &[Source]) -> Names {
     let places = [
+        ("node", "server/"),
         ("node", "crates/broker/src/"),
         ("client", "crates/client/src/"),
         ("streams", "crates/streams/src/"),

@@ -15,7 +15,7 @@ const ROOMS: &[(&str, &[&str])] = &[
     ),
     ("coordinator", &["core/coordinator/", "core/share/"]),
     ("balancer", &["core/balancer/"]),
-    ("broker", &["crates/broker/", "crates/transport/"]),
+    ("broker", &["server/", "crates/broker/", "crates/transport/"]),
     ("identity", &["crates/identity/"]),
     (
         "client",

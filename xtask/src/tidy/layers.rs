@@ -44,12 +44,77 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("identity", &["text", "security", "http-client"]),
     ("transport", &["text", "model", "wire", "security", "identity"]),
     ("metadata-zookeeper", &["model", "wire", "metadata", "quorum"]),
+    ("broker-runtime", &["model", "wire", "storage"]),
     (
-        "broker",
+        "broker-config",
         &[
             "text",
-            "metadata-zookeeper",
             "model",
+            "balancer",
+            "security",
+            "http-client",
+            "wire",
+            "storage",
+            "replication",
+            "metadata",
+            "controller",
+            "quorum",
+            "coordinator",
+            "metadata-zookeeper",
+            "transport",
+        ],
+    ),
+    (
+        "broker-network",
+        &["model", "security", "wire", "metadata", "controller", "transport"],
+    ),
+    (
+        "broker-cluster",
+        &[
+            "model",
+            "security",
+            "wire",
+            "storage",
+            "metadata",
+            "controller",
+            "quorum",
+            "quorum-controller",
+            "metadata-zookeeper",
+        ],
+    ),
+    (
+        "broker-replicas",
+        &[
+            "model",
+            "wire",
+            "storage",
+            "replication",
+            "metadata",
+            "quorum",
+            "coordinator",
+            "transport",
+            "testkit",
+        ],
+    ),
+    (
+        "broker-coordinators",
+        &[
+            "model",
+            "wire",
+            "storage",
+            "replication",
+            "metadata",
+            "coordinator",
+            "share",
+        ],
+    ),
+    (
+        "broker-api",
+        &[
+            "text",
+            "model",
+            "security",
+            "identity",
             "wire",
             "storage",
             "replication",
@@ -59,10 +124,23 @@ const LAYERS: &[(&str, &[&str])] = &[
             "quorum-controller",
             "coordinator",
             "share",
+            "transport",
+        ],
+    ),
+    (
+        "broker",
+        &[
+            "model",
             "balancer",
             "security",
             "http-client",
-            "identity",
+            "wire",
+            "storage",
+            "metadata",
+            "controller",
+            "quorum",
+            "coordinator",
+            "share",
             "transport",
         ],
     ),
@@ -110,6 +188,10 @@ const LAYERS: &[(&str, &[&str])] = &[
         "features",
         &[
             "broker",
+            "broker-api",
+            "broker-cluster",
+            "broker-network",
+            "broker-replicas",
             "client",
             "console",
             "import",
@@ -124,6 +206,18 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("xtask", &[]),
+];
+
+/// The layers of a node, the lowest first. Each may also depend on those before it.
+const SERVER: [&str; 8] = [
+    "broker-runtime",
+    "broker-config",
+    "broker-network",
+    "broker-cluster",
+    "broker-replicas",
+    "broker-coordinators",
+    "broker-api",
+    "broker",
 ];
 
 /// Crates that bring a clock, entropy, sockets or threads: not for `core/`.
@@ -196,6 +290,8 @@ fn package_complaints(package: &Package) -> Vec<Complaint> {
             "a new crate needs a row in xtask/src/tidy/layers.rs",
         )];
     };
+    let lower = SERVER.iter().position(|name| *name == package.name).unwrap_or(0);
+    let allowed = [allowed, &SERVER[..lower]].concat();
     let mut complaints = Vec::new();
     for dependency in &package.dependencies {
         match dependency.strip_prefix(PREFIX) {
@@ -241,6 +337,9 @@ mod tests {
         assert!(words("wire", &["gracchus-storage"])[0].starts_with("it may not depend on storage"));
         assert!(words("model", &["tokio"])[0].starts_with("tokio is not for core/"));
         assert!(words("cli", &["tokio"]).is_empty());
+        assert!(words("broker-replicas", &["gracchus-broker-runtime"]).is_empty());
+        assert!(words("broker-replicas", &["gracchus-broker-api"])[0].starts_with("it may not depend"));
+        assert!(words("wire", &["gracchus-broker-runtime"])[0].starts_with("it may not depend"));
         assert!(words("newcomer", &[])[0].contains("needs a row"));
     }
 }

@@ -5,6 +5,7 @@ mod cited;
 mod exceptions;
 mod index;
 mod layers;
+mod modules;
 mod opening;
 mod sizes;
 mod source;
@@ -47,6 +48,7 @@ fn check_tree(root: &Path, sources: &[Source]) -> Result<Vec<Complaint>> {
     complaints.extend(opening::check(sources));
     let packages = layers::packages(root)?;
     complaints.extend(layers::check(&packages));
+    complaints.extend(modules::check(&packages, sources));
     complaints.extend(unrun::check(root, &packages, sources)?);
     complaints.extend(index::check(root)?);
     complaints.extend(wording::check(root, sources)?);

@@ -35,7 +35,7 @@ impl Source {
     /// Every Rust file of the workspace, fuzz targets and the bench included.
     pub(crate) fn read_tree(root: &Path) -> Result<Vec<Source>> {
         let mut sources = Vec::new();
-        for shelf in ["core", "crates", "xtask", "bench", "fuzz", "sql"] {
+        for shelf in ["core", "server", "crates", "xtask", "bench", "fuzz", "sql"] {
             collect(root, &root.join(shelf), &mut sources)?;
         }
         sources.sort_by(|a, b| a.path.cmp(&b.path));
@@ -57,7 +57,9 @@ impl Source {
     /// Whether the whole file is a test, an example or a fuzz target.
     pub(crate) fn is_test(&self) -> bool {
         let has = |part: &str| self.path.split('/').any(|piece| piece == part);
-        has("tests") || has("tests.rs") || has("benches") || has("examples") || self.path.starts_with("fuzz/")
+        let names = ["tests", "tests.rs", "benches", "examples"];
+        let is_fixture = self.path.starts_with("server/") && (has("fixture.rs") || has("testing.rs"));
+        names.into_iter().any(has) || is_fixture || self.path.starts_with("fuzz/")
     }
 
     /// The names of its tests.
@@ -88,8 +90,17 @@ impl Source {
 
     /// Whether the code outside tests, comments and literals has this text.
     pub(crate) fn mentions(&self, text: &str) -> bool {
-        let is_code = |at: usize| !self.tests.iter().any(|tests| tests.contains(&at));
-        !self.is_test() && self.masked.match_indices(text).any(|(at, _)| is_code(at))
+        self.after(text).next().is_some()
+    }
+
+    /// The rest of the masked text after each `start` that stands in code outside tests.
+    pub(crate) fn after<'a>(&'a self, start: &'a str) -> impl Iterator<Item = &'a str> {
+        let is_code = |at: usize| !self.is_test() && !self.tests.iter().any(|tests| tests.contains(&at));
+        let found = self
+            .masked
+            .match_indices(start)
+            .filter(move |(at, _)| is_code(*at));
+        found.map(|(at, start)| &self.masked[at + start.len()..])
     }
 
     /// Lines of code outside tests.
@@ -211,8 +222,10 @@ fn closing(masked: &str, open: usize) -> Option<usize> {
 
 /// The items under `#[cfg(test)]`, each to its closing brace or semicolon.
 fn test_ranges(masked: &str) -> Vec<Range<usize>> {
-    masked
-        .match_indices("#[cfg(test)]")
+    // The second is `#[cfg(any(test, feature = "testing"))]`, with its literal masked.
+    ["#[cfg(test)]", "#[cfg(any(test, feature = sssssssss))]"]
+        .into_iter()
+        .flat_map(|attribute| masked.match_indices(attribute))
         .map(|(start, attribute)| {
             let item = start + attribute.len();
             let end = match body_start(&masked[item..]) {

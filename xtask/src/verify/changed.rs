@@ -11,11 +11,12 @@ const BOOK: &str = "crates/cli/tests/it/book/mod.rs";
 const OF_ALL_PAGES: [&str; 3] = ["book::links::", "book::each_block", "book::commands_that"];
 
 /// The packages whose tests cover files outside them.
-const READERS: [(&str, &[&str]); 6] = [
+const READERS: [(&str, &[&str]); 7] = [
     ("console/src/api/", &["console", "views"]),
     ("core/wire-derive/", &["wire"]),
     ("deploy/", &["cli"]),
     ("docs/operations/metrics.md", &["broker"]),
+    ("server/", &["broker"]),
     ("tests/golden/", &["storage", "broker", "cli"]),
     ("tests/released/", &["cli", "streams"]),
 ];

@@ -52,6 +52,7 @@ const ALL: &[&str] = &[""];
 /// The workspace's code, with the fixtures and files that it includes, and the settings of its tools.
 const RUST: &[&str] = &[
     "core/",
+    "server/",
     "crates/",
     "tests/",
     "deploy/",
@@ -68,7 +69,13 @@ pub(super) const STEPS: &[Step] = &[
     step("ruff", 5, ALL, ruff).needs(&[tools::RUFF]),
     step("mypy", 10, &["crates/python/"], mypy).needs(&[tools::MYPY]),
     step("features", 10, RUST, build::check_features),
-    step("deny", 20, &["Cargo.", "deny.toml", "core/", "crates/"], deny).needs(&[tools::DENY]),
+    step(
+        "deny",
+        20,
+        &["Cargo.", "deny.toml", "core/", "server/", "crates/"],
+        deny,
+    )
+    .needs(&[tools::DENY]),
     step(
         "typescript",
         40,

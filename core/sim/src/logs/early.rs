@@ -1,5 +1,5 @@
 //! The mark of a log whose records count before they are durable, since its topic is acknowledged from the page cache; what
-//! `crates/broker/src/replicas/early.rs` does. After a crash the setting does not tell: it may have been another one when the
+//! `server/replicas/src/replicas/early.rs` does. After a crash the setting does not tell: it may have been another one when the
 //! records came.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,4 +1,4 @@
-//! The logs of one directory: what `crates/broker/src/replicas` does with threads, done by calls.
+//! The logs of one directory: what `server/replicas/src/replicas` does with threads, done by calls.
 //!
 //! A sync begins and ends in two steps, so that a power cut can fall between them. Who has waited for what became durable is
 //! returned, for the node to act on.

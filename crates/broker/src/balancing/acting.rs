@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balancer::{Action, Step};
+use broker_api::dispatch::Node;
+use broker_network::peers::Lane;
 use metadata::Image;
 use metadata::image::{ConfigKind, Partition};
 use model::{BrokerId, ErrorCode, TopicPartition};
@@ -21,8 +23,6 @@ use wire::messages::incremental_alter_configs::{
 };
 
 use super::looking::of_cluster;
-use crate::dispatch::Node;
-use crate::peers::Lane;
 
 /// For how long an answer is waited for, and then the metadata that shows it.
 const PATIENCE: Duration = Duration::from_secs(10);

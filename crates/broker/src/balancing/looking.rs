@@ -5,6 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use balancer::{Dir, Partition, Room};
+use broker_api::dispatch::Node;
+use broker_network::peers::Lane;
 use metadata::Image;
 use metadata::image::ConfigKind;
 use model::config::{BALANCER_REQUESTED, BALANCER_SLOW_BROKERS};
@@ -12,9 +14,6 @@ use model::{BrokerId, TopicPartition};
 use wire::messages::describe_log_dirs::{
     DescribeLogDirsRequest, DescribeLogDirsResponse, DescribeLogDirsResult,
 };
-
-use crate::dispatch::Node;
-use crate::peers::Lane;
 
 /// For how long one broker is waited for.
 const PATIENCE: Duration = Duration::from_secs(5);

@@ -13,12 +13,12 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use broker_api::dispatch::Node;
 use metadata::Image;
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 use tokio::time::{sleep, timeout};
 
-use crate::dispatch::Node;
 use round::{Next, Rounds};
 
 /// Between two rounds at least: moves that end together are replaced together.

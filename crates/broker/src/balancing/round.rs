@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use balancer::{
     Action, Aim, Bounds, Broker, Dir, DiskWatch, Facts, Pace, Plan, Purpose, Settings, Step, Wait,
 };
+use broker_api::dispatch::Node;
 use metadata::Image;
 use metadata::image::Cluster;
 use model::config::{BALANCER_ENABLE, BALANCER_REQUESTED, BALANCER_SLOW_BROKERS};
@@ -15,7 +16,6 @@ use model::{BrokerId, TopicPartition};
 
 use super::by_hand::ByHand;
 use super::{acting, looking};
-use crate::dispatch::Node;
 
 /// How often a cluster is measured for which there is nothing to do, unless `balancer.delay.ms` is shorter.
 const MEASURE_EVERY: Duration = Duration::from_secs(60);

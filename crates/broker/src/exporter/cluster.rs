@@ -2,12 +2,11 @@
 
 use std::sync::Arc;
 
+use broker_api::dispatch::Node;
+use broker_runtime::metrics::page::Page;
 use metadata::Image;
 use model::BrokerId;
 use quorum::raft::Raft;
-
-use crate::dispatch::Node;
-use crate::metrics::page::Page;
 
 pub(super) async fn write(page: &mut Page, node: &Arc<Node>) {
     write_quorum(page, node).await;

@@ -1,7 +1,7 @@
 //! Which log directories work.
 
-use crate::metrics::page::Page;
-use crate::replicas::Replicas;
+use broker_replicas::Replicas;
+use broker_runtime::metrics::page::Page;
 
 pub(super) fn write(page: &mut Page, replicas: &Replicas) {
     let states = replicas.dir_states();

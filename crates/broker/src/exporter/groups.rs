@@ -4,6 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_api::dispatch::Node;
+use broker_network::peers::{Address, Lane};
+use broker_runtime::metrics::page::Page;
 use coordinator::GroupStanding;
 use metadata::Image;
 use model::{BrokerId, TopicPartition};
@@ -13,9 +16,6 @@ use wire::messages::list_offsets::{
 };
 
 use super::partitions::Ends;
-use crate::dispatch::Node;
-use crate::metrics::page::Page;
-use crate::peers::{Address, Lane};
 
 /// How long another broker may take to say where its partitions end. Who does not say it leaves its lags out.
 const PATIENCE: Duration = Duration::from_secs(2);

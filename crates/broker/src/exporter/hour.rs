@@ -3,14 +3,13 @@
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
+use broker_api::dispatch::Node;
+use broker_replicas::Hosted;
+use broker_runtime::clock::now_ms;
+use broker_runtime::metrics::requests::TimesThen;
+use broker_runtime::metrics::traffic::{Flow, TrafficThen};
+use broker_runtime::metrics::{LOOK_EVERY, process};
 use wire::api::ApiKey;
-
-use crate::clock::now_ms;
-use crate::dispatch::Node;
-use crate::metrics::requests::TimesThen;
-use crate::metrics::traffic::{Flow, TrafficThen};
-use crate::metrics::{LOOK_EVERY, process};
-use crate::replicas::Hosted;
 
 const SAMPLES: usize = (3600 / LOOK_EVERY.as_secs()) as usize;
 

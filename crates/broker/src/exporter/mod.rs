@@ -17,10 +17,12 @@ use std::sync::atomic::Ordering;
 pub use hour::{Hour, Sample};
 pub(crate) use otlp::push;
 
-use crate::config::NodeConfig;
-use crate::dispatch::Node;
-use crate::metrics::page::Page;
-use crate::metrics::{Metrics, balancing, log_dir_moves, logins, process, raft, recent, requests, scrubbing};
+use broker_api::dispatch::Node;
+use broker_config::NodeConfig;
+use broker_runtime::metrics::page::Page;
+use broker_runtime::metrics::{
+    Metrics, balancing, log_dir_moves, logins, process, raft, recent, requests, scrubbing,
+};
 
 fn write_connections(page: &mut Page, metrics: &Metrics) {
     let mut open = page.gauges(

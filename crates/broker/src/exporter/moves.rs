@@ -1,7 +1,7 @@
 //! Partitions that move, and how fast.
 
-use crate::dispatch::Node;
-use crate::metrics::page::Page;
+use broker_api::dispatch::Node;
+use broker_runtime::metrics::page::Page;
 
 pub(super) fn write(page: &mut Page, node: &Node) {
     let (image, me) = (node.metadata.image(), Some(node.config.node_id));

@@ -3,18 +3,18 @@
 use std::sync::{Arc, Weak};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use broker_api::dispatch::Node;
+use broker_api::telemetry::Outbox;
+use broker_config::{Address, CollectorConfig};
+use broker_runtime::log_limit::LogLimit;
+use broker_runtime::metrics::Metrics;
+use broker_runtime::metrics::page::{Format, Page, attribute};
 use bytes::Bytes;
 use http_client::{Client, Request};
 use tokio::sync::oneshot;
 use tokio::time::{MissedTickBehavior, interval};
 
 use super::fill;
-use crate::config::{Address, CollectorConfig};
-use crate::dispatch::Node;
-use crate::log_limit::LogLimit;
-use crate::metrics::Metrics;
-use crate::metrics::page::{Format, Page, attribute};
-use crate::telemetry::Outbox;
 
 /// A collector that takes longer is gone.
 const PATIENCE: Duration = Duration::from_secs(10);

@@ -3,13 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use broker_api::dispatch::Node;
+use broker_replicas::{Figures, Hosted};
+use broker_runtime::metrics::page::Page;
+use broker_runtime::metrics::traffic::{Flow, TrafficThen};
 use metadata::image::Partition;
 use model::TopicPartition;
-
-use crate::dispatch::Node;
-use crate::metrics::page::Page;
-use crate::metrics::traffic::{Flow, TrafficThen};
-use crate::replicas::{Figures, Hosted};
 
 /// A partition here: by topic and index, as the metadata has it, and by the replica itself.
 struct Seen {

@@ -2,10 +2,9 @@
 
 use std::sync::atomic::Ordering;
 
+use broker_coordinators::share_partitions::SharePartitions;
+use broker_runtime::metrics::page::Page;
 use share::{Figures, Verdict};
-
-use crate::metrics::page::Page;
-use crate::share_partitions::SharePartitions;
 
 /// A name, its help, and its value.
 type Gauge = (&'static str, &'static str, fn(&Figures) -> i64);

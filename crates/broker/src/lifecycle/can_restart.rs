@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_api::dispatch::Node;
 use model::{BrokerId, CLUSTER_METADATA};
 use tokio::time::{Instant, sleep};
 use wire::messages::describe_quorum::{
@@ -12,7 +13,6 @@ use wire::messages::describe_quorum::{
 };
 
 use super::QUESTION;
-use crate::dispatch::Node;
 
 /// The pause between two questions.
 const AGAIN: Duration = Duration::from_millis(400);

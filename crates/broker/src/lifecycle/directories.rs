@@ -8,15 +8,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_api::dispatch::Node;
+use broker_cluster::metadata::registration;
+use broker_runtime::log_limit::LogLimit;
 use metadata::Image;
 use model::{BrokerEpoch, Uuid};
 use tokio::time::Instant;
 use wire::messages::broker_registration::BrokerRegistrationRequest;
 
 use super::QUESTION;
-use crate::dispatch::Node;
-use crate::log_limit::LogLimit;
-use crate::metadata::registration;
 
 /// After so long a controller that did nothing about doubts is told of the same ones again: it may be another by then.
 const DOUBTS_AGAIN: Duration = Duration::from_secs(60);

@@ -12,6 +12,12 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use broker_api::dispatch::Node;
+use broker_cluster::Unanswered;
+use broker_cluster::metadata::MetadataCache;
+use broker_config::SessionsConfig;
+use broker_runtime::clock::steady_ms;
+use broker_runtime::log_limit::LogLimit;
 use controller::CONTROLLER_REGISTRATION;
 use metadata::Image;
 use model::{BrokerEpoch, ErrorCode};
@@ -22,12 +28,6 @@ use wire::messages::broker_heartbeat::{BrokerHeartbeatRequest, BrokerHeartbeatRe
 use wire::messages::broker_registration::BrokerRegistrationRequest;
 use wire::messages::controller_registration::ControllerRegistrationRequest;
 
-use crate::clock::steady_ms;
-use crate::cluster::Unanswered;
-use crate::config::SessionsConfig;
-use crate::dispatch::Node;
-use crate::log_limit::LogLimit;
-use crate::metadata::MetadataCache;
 use crate::start_error::{CannotJoin, StartError};
 pub(crate) use can_restart::RestartQuery;
 use directories::{Amendments, tell_places};

@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use broker_api::dispatch::{Node, now_ms};
+use broker_config::NodeConfig;
+use broker_config::format::{FormatOptions, InitialControllers, format};
 use parking_lot::{Condvar, Mutex};
 use storage::{DirEntry, DirLock, Disk, DiskFile, RealDisk};
 use tempfile::TempDir;
@@ -16,9 +19,6 @@ use wire::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic, 
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 use crate::Broker;
-use crate::config::NodeConfig;
-use crate::dispatch::{Node, now_ms};
-use crate::format::{FormatOptions, InitialControllers, format};
 
 /// A broker with the log directories `a` and, if asked for, `b`.
 pub(crate) struct HangingBroker {

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
+use broker_api::dispatch::now_ms;
+use broker_replicas::fixture::batch;
 use model::{Offset, ProducerEpoch, ProducerId};
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use wire::records::{BatchBuilder, Producer};
 
-use crate::dispatch::now_ms;
-use crate::replicas::fixture::batch;
 use crate::tests::hanging_disk::{HangingBroker, produce_request, wait_until};
 
 fn stalled_broker(window_ms: u64) -> HangingBroker {

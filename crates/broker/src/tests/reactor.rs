@@ -4,6 +4,11 @@ use std::net::Shutdown;
 use std::sync::Arc;
 use std::time::Duration;
 
+use broker_api::dispatch::{
+    Access, Api, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, api, now_ms,
+};
+use broker_config::NodeConfig;
+use broker_config::format::{FormatOptions, format};
 use parking_lot::Mutex;
 use storage::{Disk, RealDisk};
 use tempfile::TempDir;
@@ -19,11 +24,6 @@ use wire::messages::produce::{
 };
 
 use crate::Broker;
-use crate::config::NodeConfig;
-use crate::dispatch::{
-    Access, Api, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, api, now_ms,
-};
-use crate::format::{FormatOptions, format};
 
 static APIS: &[Api] = &[api::<Append>(), api::<Beat>(), api::<Leave>(), api::<Join>()];
 
@@ -518,7 +518,7 @@ fn patient_fetch(partitions: i32) -> FetchRequest {
 #[test]
 fn what_a_connection_waits_for_is_let_go_of_when_it_ends() {
     const PARTITIONS: i32 = 20;
-    let fixture = Fixture::serving(crate::handlers::APIS, &[]);
+    let fixture = Fixture::serving(broker_api::handlers::APIS, &[]);
     let topic = CreatableTopic {
         name: "orders".into(),
         num_partitions: PARTITIONS,

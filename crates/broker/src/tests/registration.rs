@@ -2,6 +2,15 @@
 
 use std::sync::Arc;
 
+use broker_api::dispatch::testing::answer;
+use broker_api::dispatch::{Handler, Node, RequestContext, now_ms};
+use broker_api::handlers::cluster::{
+    allocate_producer_ids, alter_partition, broker_heartbeat, broker_registration, elect_leaders,
+    unregister_broker, update_features,
+};
+use broker_api::handlers::quorum::describe_quorum::DescribeQuorum;
+use broker_config::NodeConfig;
+use broker_config::format::{FormatOptions, InitialControllers, format};
 use model::{ErrorCode, Uuid};
 use storage::RealDisk;
 use wire::Request;
@@ -19,15 +28,6 @@ use wire::messages::unregister_broker::UnregisterBrokerRequest;
 use wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 
 use crate::broker::{Parts, start_parts};
-use crate::config::NodeConfig;
-use crate::dispatch::testing::answer;
-use crate::dispatch::{Handler, Node, RequestContext, now_ms};
-use crate::format::{FormatOptions, InitialControllers, format};
-use crate::handlers::cluster::{
-    allocate_producer_ids, alter_partition, broker_heartbeat, broker_registration, elect_leaders,
-    unregister_broker, update_features,
-};
-use crate::handlers::quorum::describe_quorum::DescribeQuorum;
 
 /// What a handler answers, once it does.
 fn ask<H: Handler>(node: &Arc<Node>, request: H::Request) -> <H::Request as Request>::Response {

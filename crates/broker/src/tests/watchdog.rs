@@ -2,9 +2,9 @@
 //!
 //! On a loaded machine the short timeout may also expire before that, so the tests wait for outcomes and assert no more.
 
+use broker_replicas::fixture::batch;
 use model::BrokerId;
 
-use crate::replicas::fixture::batch;
 use crate::tests::hanging_disk::{HangingBroker, produce_request, wait_until};
 
 const TIMEOUT: (&str, &str) = ("log.dir.hang.timeout.ms", "1000");
@@ -59,7 +59,7 @@ fn a_sync_of_one_partition_that_hangs_is_noticed_though_the_probe_passes() {
     let partition = broker.node().replicas().partition("t", 0).unwrap();
     broker.hang("a/t-0");
     wait_until(|| {
-        crate::replicas::fixture::append(&partition, replication::Acks::Leader).is_ok()
+        broker_replicas::fixture::append(&partition, replication::Acks::Leader).is_ok()
             || leadership(&controller).is_some_and(|(leader, _)| leader == BrokerId(1))
     });
     // Where broker 1 leads already, this is what broker 2 has to sync.

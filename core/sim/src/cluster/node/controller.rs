@@ -1,4 +1,4 @@
-//! A node's part in the quorum, and its decisions while it leads it: what `crates/broker/src/controller/host.rs` does.
+//! A node's part in the quorum, and its decisions while it leads it: what `server/cluster/src/controller/host.rs` does.
 
 use std::path::PathBuf;
 use std::sync::Arc;

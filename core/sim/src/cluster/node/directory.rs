@@ -1,5 +1,5 @@
 //! A log directory that fails while its process runs, and comes back with its logs or as a new disk; what
-//! `crates/broker/src/replicas/disks` and `crates/broker/src/lifecycle/directories.rs` do (`docs/design/operations.md`).
+//! `server/replicas/src/replicas/disks` and `crates/broker/src/lifecycle/directories.rs` do (`docs/design/operations.md`).
 //!
 //! A broker whose last directory fails halts. So a node whose directory may fail has a spare one, which is cordoned and stays
 //! empty; of a replica that the controller puts there all the same, it is told that it lies in the other.

@@ -1,5 +1,5 @@
 //! What is followed here: for each leader one round of fetches after the other, and beside them the word that more is
-//! durable; what `crates/broker/src/followers` does.
+//! durable; what `server/replicas/src/followers` does.
 
 use std::collections::BTreeSet;
 

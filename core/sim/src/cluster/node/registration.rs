@@ -1,5 +1,5 @@
 //! A broker's life in its cluster: what its disk has kept, its registration, its heartbeats; what
-//! `crates/broker/src/storage_dirs.rs` and `crates/broker/src/lifecycle/mod.rs` do.
+//! `server/config/src/storage_dirs.rs` and `crates/broker/src/lifecycle/mod.rs` do.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -1,4 +1,4 @@
-//! Who votes, and how that changes (KIP-853): what `crates/broker/src/controller/host/voters.rs` does.
+//! Who votes, and how that changes (KIP-853): what `server/cluster/src/controller/host/voters.rs` does.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The coordinator of groups, and its errands to the share coordinator: what `crates/broker/src/coordinators/groups.rs` and
+//! The coordinator of groups, and its errands to the share coordinator: what `server/coordinators/src/coordinators/groups.rs` and
 //! `group_errands.rs` do.
 
 use std::collections::BTreeMap;

@@ -1,5 +1,5 @@
 //! A coordinator's machine on the one partition of its topic, while this node leads that: what
-//! `crates/broker/src/coordinators/host.rs` and `loading.rs` do.
+//! `server/coordinators/src/coordinators/host.rs` and `loading.rs` do.
 
 use std::collections::VecDeque;
 

@@ -1,5 +1,5 @@
 //! What the share group has of the partitions that are led here, and the share coordinator that keeps it: what
-//! `crates/broker/src/share_partitions` does, without sessions and dead letters.
+//! `server/coordinators/src/share_partitions` does, without sessions and dead letters.
 
 use std::sync::Arc;
 

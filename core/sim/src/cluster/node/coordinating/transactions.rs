@@ -1,5 +1,5 @@
 //! Transactions: their coordinator, the way of their records into a partition, and their markers. What
-//! `crates/broker/src/handlers/data/produce/enlisting.rs`, `replicas/attempts.rs` and `coordinators/endings.rs` do.
+//! `server/api/src/handlers/data/produce/enlisting.rs`, `replicas/attempts.rs` and `coordinators/endings.rs` do.
 
 use std::sync::Arc;
 

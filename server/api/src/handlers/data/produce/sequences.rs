@@ -1,0 +1,78 @@
+//! Keeps an idempotent producer's batches in order across retriable errors: every such refusal is noted, and the batches that
+//! were in flight behind it get a retriable error too.
+
+use broker_replicas::{HostedPartition, Sequence};
+use model::ErrorCode;
+use model::acl::Operation;
+use replication::AppendRefused;
+use storage::AppendError;
+use wire::Str;
+use wire::messages::produce::{PartitionProduceData, PartitionProduceResponse, ProduceRequest};
+use wire::records::BatchHeader;
+
+use super::answer::{failed, not_appended};
+use super::named;
+use crate::handlers::data::guide::{Guide, Named};
+
+/// A refusal; one for the moment also of batches that come behind another that was refused for the moment.
+pub(super) fn refuse(
+    partition: &HostedPartition,
+    index: i32,
+    batch: Option<Sequence>,
+    refused: &AppendRefused,
+) -> PartitionProduceResponse {
+    match refused {
+        AppendRefused::Leader(_)
+        | AppendRefused::NotEnoughReplicas { .. }
+        | AppendRefused::Log(AppendError::Disk(_)) => note_refused(partition, batch),
+        AppendRefused::Log(AppendError::OutOfOrderSequence { expected, .. }) => {
+            if batch.is_some_and(|batch| partition.follows_refused(batch, *expected)) {
+                return PartitionProduceResponse {
+                    error_message: Some(Str::from_static(
+                        "an earlier batch from this producer was rejected; retry both batches",
+                    )),
+                    ..failed(index, ErrorCode::NotEnoughReplicas)
+                };
+            }
+        }
+        AppendRefused::Log(_) => {}
+    }
+    not_appended(index, refused)
+}
+
+pub(super) fn note_refused(partition: &HostedPartition, batch: Option<Sequence>) {
+    if let Some(batch) = batch {
+        partition.refused_for_now(batch);
+    }
+}
+
+pub(super) fn sequence_of(header: &BatchHeader) -> Option<Sequence> {
+    header.has_producer().then_some(Sequence {
+        producer_id: header.producer_id,
+        epoch: header.producer_epoch,
+        first: header.base_sequence,
+    })
+}
+
+/// Notes a batch that is refused before it reaches a partition.
+#[cold]
+pub(super) fn note_not_hosted(guide: &Guide, topic: Named<'_>, data: &PartitionProduceData) {
+    let records = data.records.as_ref().and_then(|records| records.to_bytes().ok());
+    let header = records.and_then(|records| BatchHeader::parse(&records).ok());
+    if let Some(batch) = header.as_ref().and_then(sequence_of) {
+        guide.replicas.early_batches.note((topic, data.index), batch);
+    }
+}
+
+/// Notes the batches of a request that is held for a controlled shutdown: it will be refused.
+#[cold]
+pub(super) fn note_held(guide: &Guide, request: &ProduceRequest) {
+    for topic in &request.topic_data {
+        let named = named(guide.version, &topic.name, topic.topic_id);
+        if guide.allows(Operation::Write, named) != Err(ErrorCode::TopicAuthorizationFailed) {
+            for data in &topic.partition_data {
+                note_not_hosted(guide, named, data);
+            }
+        }
+    }
+}

@@ -1,0 +1,358 @@
+//! A processor: one thread with a runtime of its own, and the connections it was given. Nothing of a connection is ever
+//! touched by another thread, so nothing here is locked.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::io;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Poll, Waker};
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use broker_runtime::metrics::Metrics;
+use tokio::runtime::{Builder, LocalOptions};
+use tokio::sync::{mpsc, watch};
+use tokio::task::JoinSet;
+
+use super::connection::{Accepted, Connection};
+use super::deadlines::Timeouts;
+use super::end_log::EndLog;
+use super::limits::ByteBudget;
+use super::request_queue::RequestQueue;
+use super::service::Service;
+
+/// Accepted connections that wait for their processor to take them over. Few: they wait as long as it is busy, and
+/// another one may not be.
+const HANDOVER_MAX: usize = 16;
+
+/// For how long request handlers have the writes after a slow one.
+const SLOW_FOR: Duration = Duration::from_secs(1);
+
+/// How often the allocator is asked to give back what was freed a while ago. By itself it does so only when it frees
+/// something else: a broker that is idle after a burst would keep the memory of all its requests.
+const GIVE_BACK_EVERY: Duration = Duration::from_secs(10);
+
+/// How far the end of the reactor has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Phase {
+    /// Everything is served.
+    Serving,
+    /// Nothing new is accepted or started; what was started is answered.
+    Draining,
+    /// All connections are closed.
+    Closed,
+}
+
+/// What all processors are given.
+#[derive(Clone)]
+pub(super) struct Parts {
+    pub(super) service: Arc<dyn Service>,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) settings: Settings,
+    pub(super) budget: Arc<ByteBudget>,
+    pub(super) queue: RequestQueue,
+    pub(super) end_log: Arc<EndLog>,
+    /// Whether the broker has withdrawn; `None` for the controller's listeners, which go on.
+    pub(super) withdrawn: Option<watch::Receiver<bool>>,
+}
+
+/// What is configured for every connection.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Settings {
+    pub(super) frame_max: usize,
+    pub(super) timeouts: Timeouts,
+    /// `produce.pipelining.window.ms`.
+    pub(super) pipelining_window: Duration,
+    pub(super) slow_write: Duration,
+}
+
+/// What the connections of one processor share.
+pub(super) struct Shared {
+    pub(super) service: Arc<dyn Service>,
+    pub(super) metrics: Arc<Metrics>,
+    pub(super) settings: Settings,
+    pub(super) budget: Arc<ByteBudget>,
+    pub(super) queue: RequestQueue,
+    withdrawn: Option<watch::Receiver<bool>>,
+    draining: Cell<bool>,
+    /// Until when writes are left to request handlers, because the last one inline took long.
+    slow_until: Cell<Option<Instant>>,
+    /// By connection, to tell all of them that the broker stops.
+    wakers: RefCell<BTreeMap<u64, Waker>>,
+}
+
+impl Shared {
+    /// Whether the broker stops: nothing is started any more.
+    pub(super) fn draining(&self) -> bool {
+        self.draining.get()
+    }
+
+    /// Whether the broker has withdrawn, and resets the connections of this processor.
+    pub(super) fn is_withdrawn(&self) -> bool {
+        self.withdrawn.as_ref().is_some_and(|it| *it.borrow())
+    }
+
+    /// Whether writes are left to request handlers at present.
+    pub(super) fn writes_are_slow(&self, now: Instant) -> bool {
+        self.slow_until.get().is_some_and(|until| now < until) || self.metrics.log_dir_moves.is_switching()
+    }
+
+    /// Notes how long a write inline took: past its measure the kernel throttles writers, and every connection of this
+    /// thread waited with that one.
+    pub(super) fn write_took(&self, start: Instant, duration: Duration) {
+        if duration > self.settings.slow_write {
+            self.slow_until.set(Some(start + duration + SLOW_FOR));
+        }
+    }
+
+    /// Counts the calling task as a connection's.
+    pub(super) async fn enter(&self, connection: u64) {
+        poll_fn(|context| {
+            self.wakers
+                .borrow_mut()
+                .insert(connection, context.waker().clone());
+            Poll::Ready(())
+        })
+        .await;
+    }
+
+    /// A connection's task ends.
+    pub(super) fn leave(&self, connection: u64) {
+        self.wakers.borrow_mut().remove(&connection);
+    }
+
+    fn drain(&self) {
+        self.draining.set(true);
+        for waker in self.wakers.borrow().values() {
+            waker.wake_by_ref();
+        }
+    }
+}
+
+/// An acceptor's way to a processor.
+#[derive(Clone)]
+pub(super) struct ProcessorHandle {
+    accepted: mpsc::Sender<(Accepted, Counted)>,
+    load: Arc<AtomicUsize>,
+}
+
+/// One of a processor's connections, from the moment it was chosen; no longer counted when dropped.
+struct Counted(Arc<AtomicUsize>);
+
+impl Counted {
+    fn new(load: &Arc<AtomicUsize>) -> Counted {
+        load.fetch_add(1, Ordering::Relaxed);
+        Counted(load.clone())
+    }
+}
+
+impl Drop for Counted {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Hands a connection to the processor with the fewest among those that keep up. Waits for the first that does when none
+/// is; the connection is closed when they have ended.
+pub(super) async fn hand_over(processors: &[ProcessorHandle], accepted: Accepted) {
+    let mut by_load: Vec<&ProcessorHandle> = processors.iter().collect();
+    by_load.sort_by_key(|processor| processor.load.load(Ordering::Relaxed));
+    let reserved = by_load
+        .iter()
+        .map(|processor| Box::pin(processor.accepted.reserve()));
+    let mut places: Vec<_> = reserved.collect();
+    let free = poll_fn(|context| {
+        let ready = places.iter_mut().zip(&by_load).find_map(|(place, processor)| {
+            match place.as_mut().poll(context) {
+                Poll::Ready(place) => Some((place, *processor)),
+                Poll::Pending => None,
+            }
+        });
+        ready.map_or(Poll::Pending, Poll::Ready)
+    });
+    if let (Ok(place), processor) = free.await {
+        place.send((accepted, Counted::new(&processor.load)));
+    }
+}
+
+/// Starts a processor's thread.
+pub(super) fn start(
+    number: usize,
+    parts: Parts,
+    phase: watch::Receiver<Phase>,
+) -> io::Result<(ProcessorHandle, JoinHandle<()>)> {
+    let (sender, accepted) = mpsc::channel(HANDOVER_MAX);
+    let load = Arc::new(AtomicUsize::new(0));
+    let handle = ProcessorHandle {
+        accepted: sender,
+        load,
+    };
+    let runtime = || {
+        Builder::new_current_thread()
+            .enable_all()
+            .build_local(LocalOptions::default())
+    };
+    // Built once here only to report a failure to whoever starts the broker.
+    drop(runtime()?);
+    let thread = std::thread::Builder::new()
+        .name(format!("network-{number}"))
+        .spawn(move || match runtime() {
+            Ok(runtime) => runtime.block_on(run(parts, accepted, phase)),
+            Err(error) => tracing::error!(%error, "cannot start a network thread"),
+        })?;
+    Ok((handle, thread))
+}
+
+async fn run(
+    parts: Parts,
+    mut accepted: mpsc::Receiver<(Accepted, Counted)>,
+    mut phase: watch::Receiver<Phase>,
+) {
+    let (end_log, mut withdrawn) = (parts.end_log, parts.withdrawn);
+    let shared = Rc::new(Shared {
+        service: parts.service,
+        metrics: parts.metrics,
+        withdrawn: withdrawn.clone(),
+        settings: parts.settings,
+        budget: parts.budget,
+        queue: parts.queue,
+        draining: Cell::new(false),
+        slow_until: Cell::new(None),
+        wakers: RefCell::default(),
+    });
+    let (mut connections, mut is_given_more) = (JoinSet::new(), true);
+    let mut give_back = tokio::time::interval(GIVE_BACK_EVERY);
+    loop {
+        let phase_now = *phase.borrow_and_update();
+        if phase_now >= Phase::Draining && !shared.draining() {
+            shared.drain();
+        }
+        if phase_now == Phase::Closed || (shared.draining() && connections.is_empty()) {
+            break;
+        }
+        tokio::select! {
+            given = accepted.recv(), if is_given_more => match given {
+                // A reset, as from a broker that is down.
+                Some((accepted, _)) if shared.is_withdrawn() => {
+                    let _ = rustix::net::sockopt::set_socket_linger(&accepted.socket, Some(Duration::ZERO));
+                }
+                Some((accepted, counted)) => {
+                    let (shared, end_log) = (shared.clone(), end_log.clone());
+                    connections.spawn_local(async move {
+                        let _counted = counted;
+                        serve(accepted, shared, end_log).await;
+                    });
+                }
+                // There is one processor too many: what was started is answered, and its clients connect anew.
+                None => {
+                    is_given_more = false;
+                    shared.drain();
+                }
+            },
+            Some(_) = connections.join_next(), if !connections.is_empty() => {}
+            // Its metadata may stand still with its disk. Clients that lose the connection ask another broker who leads.
+            Some(()) = next_withdrawal(&mut withdrawn) => connections.abort_all(),
+            _ = give_back.tick() => mimalloc::collect(false),
+            changed = phase.changed() => {
+                if changed.is_err() {
+                    break;
+                }
+            }
+        }
+    }
+    connections.shutdown().await;
+}
+
+/// Returns when the broker withdraws; `None` where it never will.
+async fn next_withdrawal(withdrawn: &mut Option<watch::Receiver<bool>>) -> Option<()> {
+    let withdrawn = withdrawn.as_mut()?;
+    loop {
+        withdrawn.changed().await.ok()?;
+        if *withdrawn.borrow_and_update() {
+            return Some(());
+        }
+    }
+}
+
+async fn serve(accepted: Accepted, shared: Rc<Shared>, end_log: Arc<EndLog>) {
+    let info = accepted.info.clone();
+    match shared.service.connection_delay(info.peer.ip()) {
+        Some(Duration::ZERO) => {}
+        Some(wait) => tokio::time::sleep(wait).await,
+        None => return tokio::time::sleep(crate::quotas::CONNECTION_WAIT_MAX).await,
+    }
+    match Connection::new(accepted, shared) {
+        Ok(connection) => {
+            let end = connection.run().await;
+            end_log.ended(&info, &end);
+        }
+        Err(error) => tracing::warn!(peer = %info.peer, %error, "cannot set up a new connection"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::OnceLock;
+    use std::sync::atomic::AtomicI64;
+
+    use broker_config::{ANONYMOUS, ListenerUse, NodeConfig};
+
+    use super::*;
+    use crate::network::limits::ConnectionLimits;
+    use crate::request::{ConnectionInfo, ListenerInfo};
+
+    fn accepted() -> Accepted {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        let config = NodeConfig::from_properties(testkit::settings(&[])).unwrap();
+        let info = ConnectionInfo {
+            id: 1,
+            peer: address,
+            listener: Arc::new(ListenerInfo {
+                name: "PLAINTEXT".to_owned(),
+                used_by: ListenerUse::Broker,
+                protocol: security::SecurityProtocol::Plaintext,
+                address,
+            }),
+            principal: ANONYMOUS.into(),
+            proof: crate::request::Proof::None,
+            software: OnceLock::new(),
+            muted_until_ms: AtomicI64::default(),
+            lacks_idempotence: false.into(),
+            at_end: OnceLock::new(),
+        };
+        Accepted {
+            socket: std::net::TcpStream::connect(address).unwrap(),
+            tls: None,
+            info: Arc::new(info),
+            permit: Arc::new(ConnectionLimits::new(&config.network))
+                .take(address.ip())
+                .unwrap(),
+        }
+    }
+
+    #[tokio::test]
+    async fn a_processor_that_does_not_keep_up_holds_up_no_new_connection() {
+        let (stuck, mut waiting) = mpsc::channel(1);
+        let (free, mut taken) = mpsc::channel(8);
+        let processors = [stuck, free].map(|accepted| ProcessorHandle {
+            accepted,
+            load: Arc::default(),
+        });
+        let loads = || processors.each_ref().map(|it| it.load.load(Ordering::Relaxed));
+        // By their numbers alone the first would have half of them.
+        for _ in 0..6 {
+            hand_over(&processors, accepted()).await;
+        }
+        assert_eq!(loads(), [1, 5]);
+        // However a connection ends, it is counted no more.
+        drop(waiting.try_recv().unwrap());
+        drop(taken.try_recv().unwrap());
+        assert_eq!(loads(), [0, 4]);
+        hand_over(&processors, accepted()).await;
+        assert_eq!(loads(), [1, 4], "it keeps up again");
+    }
+}

@@ -1,0 +1,218 @@
+//! What keeps late records out of transactions that have ended (rule 27, KIP-890), and late markers out of those that
+//! have begun since (KIP-1228): the [`Admissions`] of a hosted partition, behind their lock.
+
+use std::sync::Arc;
+
+use coordinator::{Admissions, Inquiry, ProducerIdentity, TransactionVersion};
+use model::{BrokerId, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
+use parking_lot::{Mutex, MutexGuard};
+use storage::ActiveProducer;
+
+use super::open_transactions::Origins;
+use super::partition::HostedPartition;
+
+/// The producers of one partition whose coordinator is being asked.
+#[derive(Debug, Default)]
+pub(super) struct Attempts(pub(super) Mutex<Asking>);
+
+#[derive(Debug, Default)]
+pub struct Asking {
+    admissions: Admissions,
+    /// Under the same lock, which all records and markers of transactions take anyway.
+    pub(super) origins: Origins,
+}
+
+/// One question, which no other is mistaken for. It is forgotten with its request.
+pub struct Attempt {
+    partition: Arc<HostedPartition>,
+    question: Inquiry,
+    /// Markers that another leader wrote meanwhile have not passed here.
+    leader: Option<(BrokerId, LeaderEpoch)>,
+    /// The epoch of the coordinator that wrote the producer's last marker here.
+    pub marked_in: Option<i32>,
+}
+
+impl Drop for Attempt {
+    fn drop(&mut self) {
+        self.partition.attempts.0.lock().admissions.forget(self.question);
+    }
+}
+
+/// What speaks for records of a transaction.
+#[derive(Clone, Copy)]
+pub enum Verification<'a> {
+    /// Nobody was asked: the transaction has to be open here.
+    Unasked,
+    /// The coordinator said yes.
+    Confirmed(&'a Attempt),
+    /// The operator does without: `transaction.partition.verification.enable=false`.
+    Waived,
+}
+
+impl HostedPartition {
+    /// What producers have done here, for who asks.
+    pub fn active_producers(&self) -> Vec<ActiveProducer> {
+        let producers = self.with(|replica, _| replica.log().active_producers());
+        producers.unwrap_or_default()
+    }
+
+    /// Whether records of a producer's transaction are here, and not its end.
+    fn is_in_transaction(&self, producer: ProducerIdentity) -> bool {
+        let (id, epoch) = (producer.id, producer.epoch);
+        let is_open = self.with(|replica, _| replica.log().is_in_transaction(id, epoch));
+        is_open.unwrap_or_default()
+    }
+
+    /// Only then does its log say how a transaction stands: a follower's may lack a marker, and get it at any time.
+    fn leads(&self) -> bool {
+        self.with(|replica, _| replica.is_leader()).unwrap_or_default()
+    }
+
+    /// The newest epoch of a producer; `None` where it is new here.
+    pub fn producer_epoch(&self, producer_id: ProducerId) -> Option<ProducerEpoch> {
+        self.with(|replica, _| replica.log().producer_epoch(producer_id))?
+    }
+
+    /// Whether the coordinator has to be asked before records of this producer's transaction are appended.
+    pub fn must_ask(self: &Arc<Self>, producer: ProducerIdentity) -> Option<Attempt> {
+        if self.leads() && self.is_in_transaction(producer) {
+            return None;
+        }
+        let leader = self.leader();
+        let question = self.attempts.0.lock().admissions.inquire(producer);
+        // After that: a marker that is not seen here makes the answer void.
+        let marked_in = self.with(|replica, _| replica.log().coordinator_epoch(producer.id));
+        Some(Attempt {
+            partition: self.clone(),
+            question,
+            leader,
+            marked_in: marked_in.flatten(),
+        })
+    }
+
+    /// Lets records of a transaction in while what is returned is held: it is open here, or its coordinator has said so in
+    /// answer to a question that still counts. No [`Attempt`] of this partition may be dropped by who holds it.
+    pub fn admit(
+        &self,
+        producer: ProducerIdentity,
+        verification: Verification<'_>,
+    ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
+        // No coordinator gives this epoch out, and no marker could shut it out.
+        if producer.epoch.0 == i16::MAX {
+            return Err(ErrorCode::InvalidProducerEpoch);
+        }
+        let asking = self.attempts.0.lock();
+        let counts = match verification {
+            Verification::Confirmed(attempt) if attempt.leader != self.leader() => {
+                return Err(ErrorCode::NotLeaderOrFollower);
+            }
+            Verification::Confirmed(attempt) => asking.admissions.counts(attempt.question),
+            Verification::Unasked => false,
+            Verification::Waived => true,
+        };
+        if counts || self.is_in_transaction(producer) {
+            return Ok(asking);
+        }
+        if !self.leads() {
+            return Err(ErrorCode::NotLeaderOrFollower);
+        }
+        Err(match self.producer_epoch(producer.id) > Some(producer.epoch) {
+            true => ErrorCode::InvalidProducerEpoch,
+            false => ErrorCode::InvalidTxnState,
+        })
+    }
+
+    /// Lets a marker in while what is returned is held: from now on no earlier answer about its transaction counts.
+    pub fn admit_marker(
+        &self,
+        producer: ProducerIdentity,
+        version: TransactionVersion,
+    ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
+        self.admit_marker_under(self.attempts.0.lock(), producer, version)
+    }
+
+    /// The same for who has the lock.
+    pub(super) fn admit_marker_under<'a>(
+        &self,
+        mut asking: MutexGuard<'a, Asking>,
+        producer: ProducerIdentity,
+        version: TransactionVersion,
+    ) -> Result<MutexGuard<'a, Asking>, ErrorCode> {
+        let is_open = || self.is_in_transaction(producer);
+        asking.admissions.admit_marker(producer, version, is_open)?;
+        asking.origins.remove(&producer.id);
+        Ok(asking)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use TransactionVersion::{V0, V2};
+
+    use super::*;
+    use crate::replicas::fixture::Fixture;
+
+    fn at(epoch: i16) -> ProducerIdentity {
+        ProducerIdentity {
+            id: ProducerId(9),
+            epoch: ProducerEpoch(epoch),
+        }
+    }
+
+    fn refusal(attempt: &Attempt) -> Option<ErrorCode> {
+        attempt
+            .partition
+            .admit(at(5), Verification::Confirmed(attempt))
+            .err()
+    }
+
+    #[test]
+    fn an_answer_counts_until_the_marker_of_its_own_transaction() {
+        let mut fixture = Fixture::new();
+        fixture.topic("t", 1, &[]);
+        let partition = fixture.replicas().partition("t", 0).unwrap();
+        let ended = Some(ErrorCode::InvalidTxnState);
+        for (epoch, version, expected) in [(4, V0, None), (5, V0, ended), (5, V2, None), (6, V2, ended)] {
+            let attempt = partition.must_ask(at(5)).unwrap();
+            drop(partition.admit_marker(at(epoch), version).unwrap());
+            assert_eq!(refusal(&attempt), expected, "{epoch} {version:?}");
+        }
+    }
+
+    #[test]
+    fn no_records_get_in_under_the_epoch_that_is_kept_for_markers() {
+        let mut fixture = Fixture::new();
+        fixture.topic("t", 1, &[]);
+        let partition = fixture.replicas().partition("t", 0).unwrap();
+        let refusal = |epoch| partition.admit(at(epoch), Verification::Waived).err();
+        assert_eq!(refusal(i16::MAX - 1), None);
+        assert_eq!(refusal(i16::MAX), Some(ErrorCode::InvalidProducerEpoch));
+    }
+
+    #[test]
+    fn only_a_leader_tells_a_producer_that_its_transaction_is_not_open() {
+        let mut fixture = Fixture::new();
+        let topic = fixture.topic("t", 1, &[]);
+        let partition = fixture.replicas().partition("t", 0).unwrap();
+        let refusal = || partition.admit(at(5), Verification::Unasked).err();
+        assert_eq!(refusal(), Some(ErrorCode::InvalidTxnState));
+        fixture.lead(topic, 0, -1);
+        assert_eq!(refusal(), Some(ErrorCode::NotLeaderOrFollower));
+    }
+
+    #[test]
+    fn a_question_ends_with_its_own_request_or_with_the_leadership() {
+        let mut fixture = Fixture::new();
+        let topic = fixture.topic("t", 1, &[]);
+        let partition = fixture.replicas().partition("t", 0).unwrap();
+        let abandoned = partition.must_ask(at(5));
+        let attempt = partition.must_ask(at(5)).unwrap();
+        drop(abandoned);
+        assert_eq!(refusal(&attempt), None);
+        fixture.lead(topic, 0, -1);
+        fixture.lead(topic, 0, 1);
+        assert_eq!(refusal(&attempt), Some(ErrorCode::NotLeaderOrFollower));
+        drop(attempt);
+        assert!(partition.attempts.0.lock().admissions.is_empty());
+    }
+}

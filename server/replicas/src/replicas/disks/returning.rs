@@ -1,0 +1,340 @@
+//! One attempt to bring a log directory back: it is opened, or formatted where it is a new disk; its logs are recovered as
+//! by a start; the controller hears of those that have less than they had; then it takes the place of the old one.
+//!
+//! A process that ends in between finds a directory that was not left in order, with a note of what it lacks.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use broker_config::running::Reconfigured as _;
+use broker_config::storage_dirs::{OpenedDir, is_formatted, open_again, open_dir, random_uuid};
+use broker_runtime::descriptors::Descriptors;
+use metadata::Image;
+use model::{Offset, TopicPartition, Uuid};
+use storage::{DirLives, FolderKind, LastShutdown, MetaProperties, Shutdown};
+
+use super::doubts::partition_in;
+use super::keeper::{Keeper, SOON};
+use super::slots::Slot;
+use super::{Key, mounts};
+use crate::replicas::dir::HostedDir;
+use crate::replicas::load::{is_replica, load_again, topic_config};
+use crate::replicas::table::{Hosted, Topics};
+use crate::replicas::{DiskMonitor, OpenReplicas, Replicas};
+
+/// So often a directory comes back in the life of a process.
+const RETURNS_MAX: usize = 100;
+
+/// A directory whose logs are open, and of which nobody knows yet.
+struct Recovered {
+    dir: Arc<HostedDir>,
+    topics: Topics,
+    /// The replicas that may have less than they had.
+    doubtful: Vec<Key>,
+}
+
+fn words(error: impl std::fmt::Display) -> String {
+    error.to_string()
+}
+
+/// A directory that works, for who looks which folders it has.
+fn as_opened(dir: &HostedDir) -> Option<OpenedDir> {
+    (!dir.is_failed()).then(|| OpenedDir {
+        log_dir: dir.log_dir().clone(),
+        directory_id: dir.id(),
+        last_shutdown: LastShutdown {
+            shutdown: Shutdown::Unclean,
+            broker_epoch: None,
+        },
+        lives: DirLives::default(),
+    })
+}
+
+impl Keeper {
+    /// Whether the directory is back, or why not; `None` when the broker stops.
+    pub(super) fn try_return(&self) -> Option<Result<(), String>> {
+        let opened = match self.open() {
+            Ok(opened) => opened,
+            Err(why) => return Some(Err(why)),
+        };
+        // What is about to be back is not copied from other brokers.
+        self.slot.hope();
+        let dir = self.replicas().dirs.first()?.beside(&opened);
+        let returned = match self.recover(&opened, &dir) {
+            Ok(recovered) => self.hand_over(recovered),
+            Err(why) => Some(Err(why)),
+        };
+        if !matches!(returned, Some(Ok(()))) {
+            dir.forget_members();
+            dir.log_dir().release();
+        }
+        returned
+    }
+
+    fn open(&self) -> Result<OpenedDir, String> {
+        if self.slot.returns() >= RETURNS_MAX {
+            return Err(format!(
+                "it has failed {RETURNS_MAX} times; replace the disk and restart this broker"
+            ));
+        }
+        let path = &self.slot.path;
+        if !is_formatted(&*self.disk, path).map_err(words)? {
+            self.format()?;
+        }
+        let opened =
+            open_again(&self.disk, &self.monitor.config, &self.monitor.cluster_id, path).map_err(words)?;
+        match self.replicas().dirs.works(opened.directory_id) {
+            true => Err("it has the same directory.id as another log directory; empty it".to_owned()),
+            false => Ok(opened),
+        }
+    }
+
+    /// Gives a new disk an id of its own. The directory itself is never made here: it may belong on a disk that is not there.
+    fn format(&self) -> Result<(), String> {
+        let (disk, path) = (&*self.disk, &self.slot.path);
+        let entries = disk.list(path).map_err(|error| {
+            format!(
+                "it is missing or not mounted ({error}); restore it, or create an empty directory on a new \
+                 disk"
+            )
+        })?;
+        let was = mounts::noted_mount_point(disk, &self.monitor.config.metadata_log_dir, path);
+        mounts::check_new_disk(&entries, was.as_deref(), mounts::mount_point(path).as_deref())?;
+        let log_dir = open_dir(&self.disk, path).map_err(words)?;
+        if log_dir.meta_properties().map_err(words)?.is_some() {
+            // Somebody was faster.
+            return Ok(());
+        }
+        for entry in entries.iter().filter(|entry| mounts::is_left_over(entry)) {
+            disk.remove_file(&path.join(&entry.name)).map_err(words)?;
+        }
+        let directory_id = random_uuid().map_err(words)?;
+        let meta = MetaProperties {
+            cluster_id: self.monitor.cluster_id.to_string(),
+            node_id: self.monitor.config.node_id,
+            directory_id: Some(directory_id),
+        };
+        log_dir.write_meta_properties(&meta).map_err(words)?;
+        tracing::warn!(
+            "log directory {} is empty and on a mounted disk; formatted it with new directory id \
+             {directory_id}",
+            path.display()
+        );
+        Ok(())
+    }
+
+    /// Up to where a replica had counted in this very directory, if it was in use there since the start.
+    fn counted_in(&self, id: Uuid, key: Key) -> Option<Offset> {
+        let is_same = self.slot.dir().is_some_and(|last| last.id() == id);
+        self.counted.get(&key).copied().filter(|_| is_same)
+    }
+
+    fn recover(&self, opened: &OpenedDir, dir: &Arc<HostedDir>) -> Result<Recovered, String> {
+        let (replicas, image) = (self.replicas(), self.monitor.metadata.image());
+        self.check_only_copies(opened, &image)?;
+        self.slot
+            .tell("it is accessible again; log recovery is in progress".to_owned());
+        let open = OpenReplicas {
+            opening: Arc::default(),
+            config: self.monitor.running.config(),
+            halt: self.monitor.halt.clone(),
+            dirs: replicas.dirs.iter().filter_map(|dir| as_opened(dir)).collect(),
+            image: image.clone(),
+            descriptors: Descriptors::of_process(),
+            ask_controller: replicas.ask_controller.clone(),
+            metrics: replicas.metrics.clone(),
+        };
+        let members = replicas.dirs.iter().flat_map(|dir| dir.members());
+        let served: BTreeSet<TopicPartition> = members.map(|it| it.topic_partition().clone()).collect();
+        let (topics, repairs) = load_again(&open, opened, dir, served).map_err(words)?;
+        let lacking: BTreeSet<Key> = repairs.lacking.into_iter().collect();
+        let mut doubtful = Vec::new();
+        for (topic, index, partition) in image.topics.partitions() {
+            let key = (topic.id, index);
+            let found = topics.partition(topic.id, index);
+            let is_assigned = partition.directory_of(self.monitor.config.node_id) == Some(dir.id());
+            if found.is_none() && (!is_assigned || replicas.partition_by_id(topic.id, index).is_some()) {
+                continue;
+            }
+            let name = TopicPartition::new(topic.name.clone(), index);
+            if !has_all(&name, found, self.counted_in(dir.id(), key))? || lacking.contains(&key) {
+                doubtful.push(key);
+            }
+        }
+        if !doubtful.is_empty() {
+            dir.log_dir().note_lacking(&doubtful).map_err(words)?;
+        }
+        dir.write_recovery_points().map_err(words)?;
+        Ok(Recovered {
+            dir: dir.clone(),
+            topics,
+            doubtful,
+        })
+    }
+
+    /// A replica whose folder is missing is made anew, empty, and may then be elected: not where nobody else has its records.
+    fn check_only_copies(&self, opened: &OpenedDir, image: &Image) -> Result<(), String> {
+        let id = opened.directory_id;
+        let folders = opened.log_dir.partition_folders().map_err(words)?;
+        for folder in folders.iter().filter(|it| it.kind != FolderKind::Deleted) {
+            // Between the two names of a switch: in the table, without a log. Only a start can say which folder that is.
+            let name = &folder.topic_partition;
+            let served = self.replicas().partition(&name.topic, name.partition);
+            if served.is_some_and(|it| it.is_gone()) {
+                return Err(format!(
+                    "{name} was moving between log directories when a disk failed; restart this broker to \
+                     complete the move"
+                ));
+            }
+        }
+        let of_kind = |kind: FolderKind| -> BTreeSet<TopicPartition> {
+            let found = folders.iter().filter(|folder| folder.kind == kind);
+            found.map(|folder| folder.topic_partition.clone()).collect()
+        };
+        let (live, future) = (of_kind(FolderKind::Live), of_kind(FolderKind::Future));
+        for (topic, index, partition) in image.topics.partitions() {
+            let name = TopicPartition::new(topic.name.clone(), index);
+            let is_assigned = partition.directory_of(self.monitor.config.node_id) == Some(id);
+            let is_there = live.contains(&name) || self.replicas().partition_by_id(topic.id, index).is_some();
+            if !is_assigned || is_there || partition.leader.is_some() {
+                continue;
+            }
+            if future.contains(&name) {
+                return Err(format!(
+                    "{name} was moving to this directory and has no leader; restart this broker to complete \
+                     the move"
+                ));
+            }
+            let had_records = self.counted_in(id, (topic.id, index)) > Some(Offset::ZERO);
+            if had_records && !topic_config(image, &self.monitor.config, &topic.name).unclean_election {
+                return Err(format!(
+                    "the directory of {name} is missing and the partition has no leader; restore the \
+                     directory, or discard its records with `gracchus config set --topic {} \
+                     unclean.leader.election.enable=true`",
+                    topic.name
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until nobody counts on what the doubtful replicas had, and has the directory used.
+    fn hand_over(&self, recovered: Recovered) -> Option<Result<(), String>> {
+        let mut waiting = recovered.doubtful.clone();
+        loop {
+            let image = self.monitor.metadata.image();
+            let waits = |key: &Key| {
+                partition_in(&image, *key).is_some_and(|it| !self.replicas().may_have_less(*key, it))
+            };
+            waiting.retain(waits);
+            if waiting.is_empty() {
+                break;
+            }
+            self.slot.tell(format!(
+                "log recovery is complete; waiting for the controller to register that {} of its replicas \
+                 may have lost records (with an Apache Kafka controller, restart this broker)",
+                waiting.len()
+            ));
+            self.pause(SOON)?;
+        }
+        let (log_dir, epoch) = (recovered.dir.log_dir(), self.replicas().broker_epoch());
+        // Before anything can count there.
+        if let Err(error) = log_dir
+            .forget_lacking()
+            .and_then(|()| log_dir.note_lives(epoch, None))
+        {
+            return Some(Err(words(error)));
+        }
+        let slot = self.slot.clone();
+        self.on_loader(move |monitor| monitor.replicas.adopt(monitor, &slot, &recovered))?;
+        self.replicas().take_up_moves();
+        Some(Ok(()))
+    }
+}
+
+/// Whether a replica has all that had counted. An error where one that was served cannot be: the disk is not well yet.
+fn has_all(name: &TopicPartition, found: Option<&Hosted>, counted: Option<Offset>) -> Result<bool, String> {
+    let Some(counted) = counted else { return Ok(false) };
+    let end = match found {
+        Some(Hosted::Online(hosted)) => hosted.bounds().map_or(Offset::ZERO, |(_, end)| end),
+        Some(Hosted::Offline) => {
+            return Err(format!(
+                "cannot open the log of {name} (see the broker log for the cause); repair it, or delete its \
+                 directory to replicate it from the leader"
+            ));
+        }
+        None => Offset::ZERO,
+    };
+    if end < counted {
+        tracing::error!(
+            "{name}: records lost on this replica: log end offset is {end}, but was {counted} before its log \
+             directory failed"
+        );
+    }
+    Ok(end >= counted)
+}
+
+impl Replicas {
+    /// Takes a directory into use. On the loader's thread: the metadata may have changed since its logs were opened.
+    fn adopt(&self, monitor: &DiskMonitor, slot: &Slot, recovered: &Recovered) {
+        let (dir, image) = (&recovered.dir, monitor.metadata.image());
+        dir.count_as_online();
+        slot.put_back(dir.clone());
+        self.reconfigure(&monitor.running.config());
+        if let Err(error) = dir.start_threads().and_then(|()| self.scrub(dir, monitor)) {
+            dir.fail(&format!("cannot start a thread: {error}"));
+        }
+        let offline = self.offline();
+        let mut unwanted = Vec::new();
+        self.table.update(|topics| {
+            for key in &offline {
+                let assigned = partition_in(&image, *key).and_then(|it| it.directory_of(self.config.node_id));
+                if assigned == Some(dir.id()) {
+                    // What has no folder there is made.
+                    topics.remove_partition(key.0, key.1);
+                }
+            }
+            unwanted = self.take_in(topics, &recovered.topics, &image);
+        });
+        self.retire(&unwanted);
+        // The unwanted too: the controller may have yet to hear where they lie by now.
+        self.revisit(
+            recovered
+                .topics
+                .partitions()
+                .map(|(topic, index, _)| (topic.id, index)),
+        );
+        self.revisit(offline);
+        self.make_lost_anew(&image);
+        dir.tell_news();
+        tracing::warn!(
+            "log directory {} is online again with {}, of which {} may have lost records",
+            slot.path.display(),
+            dir.member_names(),
+            recovered.doubtful.len()
+        );
+    }
+
+    /// Puts what was found into the table. Yields what is no replica of this broker any more, or lies elsewhere by now.
+    fn take_in(&self, topics: &mut Topics, found: &Topics, image: &Image) -> Vec<Hosted> {
+        let mut unwanted = Vec::new();
+        for topic in found.iter() {
+            let config = topic_config(image, &self.config, &topic.name);
+            for (index, hosted) in &topic.partitions {
+                let known = partition_in(image, (topic.id, *index));
+                let is_held = known.is_some_and(|it| is_replica(it, self.config.node_id));
+                if !is_held || self.partition_by_id(topic.id, *index).is_some() {
+                    unwanted.push(hosted.clone());
+                    continue;
+                }
+                if let Hosted::Online(hosted) = hosted
+                    && hosted.config() != config
+                {
+                    hosted.set_config(&config);
+                }
+                topics.insert(&topic.name, topic.id, *index, hosted.clone());
+            }
+        }
+        unwanted
+    }
+}

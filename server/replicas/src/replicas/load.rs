@@ -1,0 +1,761 @@
+//! The start: every partition folder of every log directory is opened, several at a time.
+//!
+//! What an unclean stop left is repaired and made durable before anything is served, so that a client is never told of
+//! records that the next power cut would take (rules 93 to 106).
+
+mod moved;
+mod telling;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+
+use broker_config::storage_dirs::OpenedDir;
+use broker_config::{Durability, Layers, NodeConfig, TopicConfig};
+use broker_runtime::clock::now_ms;
+use broker_runtime::descriptors::Descriptors;
+use metadata::Image;
+use model::{BrokerId, CLUSTER_METADATA, Offset, TopicPartition, Uuid};
+use parking_lot::Mutex;
+use rustix::io::Errno;
+use storage::{
+    Checkpoints, FolderKind, JournalContent, JournalKey, Known, LastShutdown, Log, LogCheckpoint, LogPlace,
+    OpenError, PartitionFolder, PartitionMetadata, Replayed, Shutdown,
+};
+
+use super::dir::{DirHealth, Holds, HostedDir, is_out_of_descriptors};
+use super::partition::HostedPartition;
+use super::repairs::Repairs;
+use super::superseded::superseded;
+use super::table::{Hosted, Topics};
+use super::threads::in_parallel;
+use super::{OpenReplicas, ReplicasError};
+
+/// What an unclean start may read of a directory that it would not have to, in equal shares (`docs/design/storage.md`).
+const WHOLE_BYTES: u64 = 512 << 20;
+
+/// At least so many logs are opened at a time: after an unclean end each waits for a few syncs, which the disk merges.
+const LOADING: usize = 8;
+
+/// What is needed to open the folders of one directory.
+struct DirLoad<'a> {
+    dir: &'a Arc<HostedDir>,
+    last_shutdown: LastShutdown,
+    checkpoints: Checkpoints,
+    image: &'a Image,
+    node: &'a NodeConfig,
+    now_ms: i64,
+    journal: JournalContent,
+    /// Whether something of it is not where it belongs.
+    is_journal_left: AtomicBool,
+    repairs: Mutex<Repairs>,
+    files: &'a OpenFiles,
+    /// Partitions that lie in another directory by now.
+    superseded: &'a BTreeSet<TopicPartition>,
+}
+
+/// The files that the logs of all directories have open, one each.
+struct OpenFiles {
+    descriptors: Descriptors,
+    /// Partitions that were to be opened.
+    asked: AtomicUsize,
+    /// Those that were left out.
+    refused: AtomicUsize,
+}
+
+impl OpenFiles {
+    /// So many logs are open already.
+    fn beside(open: usize, descriptors: Descriptors) -> OpenFiles {
+        OpenFiles {
+            descriptors,
+            asked: AtomicUsize::new(open),
+            refused: AtomicUsize::new(0),
+        }
+    }
+
+    /// Whether another log may be opened: the node needs some files for everything else.
+    fn take(&self) -> std::io::Result<()> {
+        match self.asked.fetch_add(1, Ordering::Relaxed) < self.descriptors.for_partitions() {
+            true => Ok(()),
+            false => Err(Errno::MFILE.into()),
+        }
+    }
+}
+
+/// What a start has opened, and what it had to repair.
+pub(super) struct Opened {
+    pub(super) dirs: Vec<Arc<HostedDir>>,
+    pub(super) topics: Topics,
+    pub(super) repairs: Vec<Repairs>,
+}
+
+/// What became of a folder that is a partition of this broker's.
+type Loaded = (JournalKey, Hosted);
+
+/// The typed settings of a topic.
+pub(super) fn topic_config(image: &Image, node: &NodeConfig, topic: &str) -> Arc<TopicConfig> {
+    let layers = Layers::of_topic(image, node, image.configs.topic(topic));
+    Arc::new(TopicConfig::of(&layers))
+}
+
+/// Opens everything. A directory that fails is out of use when there are others, and an error when there are none.
+pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
+    let health = DirHealth::new(open.dirs.len(), open.halt.clone());
+    let (mut dirs, mut repairs, mut all) = (Vec::new(), Vec::new(), Vec::new());
+    let files = OpenFiles::beside(0, open.descriptors);
+    for opened in &open.dirs {
+        let holds = match opened.log_dir.path() == open.config.metadata_log_dir {
+            true => Holds::MetadataLog,
+            false => Holds::PartitionsOnly,
+        };
+        let dir = HostedDir::new(opened.log_dir.clone(), opened.directory_id, holds, health.clone());
+        let is_needed = holds == Holds::MetadataLog || open.dirs.len() == 1;
+        let elsewhere = superseded(open, opened, BTreeSet::new());
+        match elsewhere.and_then(|it| load_dir(open, &dir, opened.last_shutdown, &files, &it)) {
+            Err(error) if is_needed => return Err(error.into()),
+            Err(error) => {
+                let mut failed = Repairs::new(dir.log_dir().path(), opened.last_shutdown.shutdown);
+                failed.left.push(error.to_string());
+                repairs.push(failed);
+                dir.fail(&error.to_string());
+            }
+            Ok((loaded, repaired)) => {
+                repairs.push(repaired);
+                all.extend(loaded);
+            }
+        }
+        dirs.push(dir);
+    }
+    Ok(Opened {
+        dirs,
+        topics: take_in(all)?,
+        repairs,
+    })
+}
+
+/// Opens the logs of one directory of a broker that runs, and has these partitions in others.
+pub(super) fn load_again(
+    open: &OpenReplicas,
+    opened: &OpenedDir,
+    dir: &Arc<HostedDir>,
+    elsewhere: BTreeSet<TopicPartition>,
+) -> Result<(Topics, Repairs), ReplicasError> {
+    let files = OpenFiles::beside(elsewhere.len(), open.descriptors);
+    let elsewhere = superseded(open, opened, elsewhere)?;
+    let (loaded, repairs) = load_dir(open, dir, opened.last_shutdown, &files, &elsewhere)?;
+    Ok((take_in(loaded)?, repairs))
+}
+
+/// Has what was opened join its directories. Yields the table of it.
+fn take_in(loaded: Vec<Loaded>) -> Result<Topics, ReplicasError> {
+    let (mut topics, mut seen) = (Topics::default(), BTreeMap::new());
+    for (key, hosted) in &loaded {
+        let partition = &key.topic_partition;
+        if let Some(online) = hosted.online()
+            && let Some(other) = seen.insert(partition, online.dir())
+        {
+            return Err(ReplicasError::Twice {
+                partition: partition.clone(),
+                first: other.log_dir().path().to_owned(),
+                second: online.dir().log_dir().path().to_owned(),
+            });
+        }
+        topics.insert(
+            &partition.topic,
+            key.topic_id,
+            partition.partition,
+            hosted.clone(),
+        );
+    }
+    let online = loaded.iter().filter_map(|(_, hosted)| hosted.online());
+    online.for_each(|hosted| hosted.dir().join(hosted));
+    Ok(topics)
+}
+
+fn load_dir(
+    open: &OpenReplicas,
+    dir: &Arc<HostedDir>,
+    last_shutdown: LastShutdown,
+    files: &OpenFiles,
+    superseded: &BTreeSet<TopicPartition>,
+) -> Result<(Vec<Loaded>, Repairs), OpenError> {
+    let log_dir = dir.log_dir();
+    let checkpoints = log_dir.checkpoints()?;
+    for unreadable in &checkpoints.unreadable {
+        tracing::warn!("{unreadable}");
+    }
+    let folders = log_dir
+        .partition_folders()
+        .map_err(OpenError::at(log_dir.path()))?;
+    let (disk, path) = (&**log_dir.disk(), log_dir.path());
+    let mut journal = JournalContent::read(disk, path).map_err(OpenError::at(path))?;
+    journal
+        .read_legacy(disk, path, last_shutdown.shutdown)
+        .map_err(OpenError::at(path))?;
+    let load = DirLoad {
+        dir,
+        is_journal_left: AtomicBool::new(!journal.damage().is_empty()),
+        journal,
+        last_shutdown,
+        repairs: Mutex::new(Repairs::new(path, last_shutdown.shutdown)),
+        checkpoints,
+        image: &open.image,
+        node: &open.config,
+        now_ms: now_ms(),
+        files,
+        superseded,
+    };
+    let live = folders.iter().filter(|folder| folder.kind == FolderKind::Live);
+    let elsewhere = super::moving::held_elsewhere(&open.dirs, log_dir);
+    let live = live.map(|folder| &folder.topic_partition).chain(&elsewhere);
+    load.tell_of_lost(&live.cloned().collect());
+    load.tell_of_damaged_journal();
+    let loaded = load.folders(open, folders);
+    load.tell_of_refused();
+    let found = loaded.iter().map(|(key, _)| key.topic_partition.clone());
+    load.tell_of_lost_in_journal(&found.chain(elsewhere).collect());
+    // Everything that was replayed is durable: only what belongs to logs that could not be opened is kept.
+    let offline = loaded.iter().filter(|(_, hosted)| hosted.online().is_none());
+    let kept: BTreeSet<JournalKey> = offline.map(|(key, _)| key.clone()).collect();
+    let mut repairs = load.repairs.into_inner();
+    repairs.remember_lacking(log_dir).map_err(OpenError::at(path))?;
+    // Nobody can say what they have.
+    let unopened = kept
+        .iter()
+        .map(|key| (key.topic_id, key.topic_partition.partition));
+    repairs.lacking.extend(unopened);
+    let replayed = match load.is_journal_left.into_inner() {
+        false => Replayed::Whole,
+        true => journal_left(&mut repairs, path),
+    };
+    load.journal
+        .finish(disk, path, &kept, replayed)
+        .map_err(OpenError::at(path))?;
+    Ok((loaded, repairs))
+}
+
+fn journal_left(repairs: &mut Repairs, dir: &Path) -> Replayed {
+    repairs.tell(format!(
+        "the damaged journal in {} was saved as *.damaged files; inspect them with `gracchus log dump`, \
+         produce any missing records again, then delete the files",
+        dir.display()
+    ));
+    Replayed::InPart
+}
+
+impl DirLoad<'_> {
+    /// Opens all of them, several at a time.
+    fn folders(&self, open: &OpenReplicas, folders: Vec<PartitionFolder>) -> Vec<Loaded> {
+        open.opening.found.fetch_add(folders.len(), Ordering::Relaxed);
+        let threads = open.config.logs.recovery_threads_per_data_dir.max(LOADING);
+        let loaded = in_parallel(folders, threads, |folder| {
+            let loaded = self.folder(&folder);
+            open.opening.opened.fetch_add(1, Ordering::Relaxed);
+            loaded
+        });
+        loaded.into_iter().flatten().collect()
+    }
+
+    /// Whatever is wrong with one folder, the others are served. `None` where it is no partition of this broker's.
+    fn folder(&self, folder: &PartitionFolder) -> Option<Loaded> {
+        let partition = &folder.topic_partition;
+        let expected = self
+            .expected(partition)
+            .filter(|_| folder.kind == FolderKind::Live);
+        let key = expected.map(|topic_id| JournalKey {
+            topic_id,
+            topic_partition: partition.clone(),
+        });
+        let hosted = match (self.try_folder(folder, key.as_ref()), &key) {
+            (Ok(hosted), _) => hosted?,
+            (Err(error), Some(_)) => self.offline(partition, self.last_shutdown.shutdown, &error),
+            (Err(error), None) => {
+                tracing::warn!("{error}; ignoring this directory; delete it if it is not needed");
+                return None;
+            }
+        };
+        Some((key?, hosted))
+    }
+
+    /// Leaves a log as a shutdown has left it, and tells why; where it is for want of files that may be open, one line tells
+    /// of all.
+    fn offline(&self, partition: &TopicPartition, shutdown: Shutdown, error: &OpenError) -> Hosted {
+        self.dir.log_dir().leave_unopened(partition.clone(), shutdown);
+        if lacks_descriptors(error) {
+            self.files.refused.fetch_add(1, Ordering::Relaxed);
+        } else {
+            self.tell(format!("{partition} is offline: {error}"));
+        }
+        Hosted::Offline
+    }
+
+    /// `key` is the partition that the metadata log gives this broker under the name of the folder.
+    fn try_folder(
+        &self,
+        folder: &PartitionFolder,
+        key: Option<&JournalKey>,
+    ) -> Result<Option<Hosted>, OpenError> {
+        let path = folder.path.display();
+        match folder.kind {
+            FolderKind::Live => {}
+            FolderKind::Deleted => return self.remove(folder),
+            // Seen to before.
+            FolderKind::Future => return Ok(None),
+            FolderKind::Stray => {
+                tracing::warn!("ignoring stray partition directory {path}; delete it if it is not needed");
+                return Ok(None);
+            }
+        }
+        // Its own host has opened it.
+        if &*folder.topic_partition.topic == CLUSTER_METADATA {
+            return Ok(None);
+        }
+        let Some(key) = key else {
+            return match self.has_moved_away(folder) {
+                true => self.give_up(folder),
+                false => self.set_aside(folder),
+            };
+        };
+        let (disk, topic_id) = (&**self.dir.log_dir().disk(), key.topic_id);
+        let why = match PartitionMetadata::read(disk, &folder.path) {
+            Ok(Some(metadata)) if metadata.topic_id == topic_id => return Ok(Some(self.open(folder, key))),
+            Ok(Some(_)) => return self.set_aside(folder),
+            Ok(None) if self.dir.log_dir().is_broken_link(&folder.path) => {
+                return Err(OpenError::Content {
+                    path: path.to_string(),
+                    what: "the target of this symbolic link is missing; mount or restore it and restart"
+                        .to_owned(),
+                });
+            }
+            // A crash while it was made: nothing can have been appended yet (rule 17).
+            Ok(None) if !self.was_in_use(folder, key)? => return self.remove(folder),
+            Ok(None) if disk.is_link(&folder.path).unwrap_or(false) && !self.has_records(folder)? => {
+                return Err(OpenError::Content {
+                    path: path.to_string(),
+                    what: "the target of this symbolic link has no log; mount or restore it and restart"
+                        .to_owned(),
+                });
+            }
+            Ok(None) => format!("{path}/partition.metadata is missing"),
+            Err(error) if lacks_descriptors(&error) => return Err(error),
+            Err(error) => error.to_string(),
+        };
+        let partition = &folder.topic_partition;
+        let log_dir = self.dir.log_dir();
+        log_dir.leave_unopened(partition.clone(), self.last_shutdown.shutdown);
+        self.tell(format!(
+            "{partition} is offline: {why}; if the directory belongs to this partition, write the lines \
+             `version: 0` and `topic_id: {topic_id}` to partition.metadata and restart"
+        ));
+        Ok(Some(Hosted::Offline))
+    }
+
+    /// The id of the topic of that name when this broker has a replica of the partition by the metadata log (rule 105).
+    fn expected(&self, partition: &TopicPartition) -> Option<Uuid> {
+        let topic = self.image.topics.by_name(&partition.topic)?;
+        let known = topic.partition(partition.partition)?;
+        (is_replica(known, self.node.node_id) && !self.superseded.contains(partition)).then_some(topic.id)
+    }
+
+    /// Whether anything was ever appended: the segments, the journal or a checkpoint say so. Each of them may have lost what
+    /// it had.
+    fn was_in_use(&self, folder: &PartitionFolder, key: &JournalKey) -> Result<bool, OpenError> {
+        let partition = &folder.topic_partition;
+        let checkpoints = [
+            &self.checkpoints.high_watermarks,
+            &self.checkpoints.recovery_points,
+            &self.checkpoints.log_start_offsets,
+        ];
+        let is_noted = checkpoints
+            .iter()
+            .any(|offsets| offset_of(offsets, partition) > Offset::ZERO);
+        Ok(is_noted || self.journal.keys().any(|held| held == key) || self.has_records(folder)?)
+    }
+
+    fn has_records(&self, folder: &PartitionFolder) -> Result<bool, OpenError> {
+        let disk = self.dir.log_dir().disk();
+        let held = || -> std::io::Result<bool> {
+            for entry in disk.list(&folder.path)? {
+                let is_segment = !entry.is_dir && entry.name.ends_with(".log");
+                if is_segment && disk.len(&folder.path.join(&entry.name))? > 0 {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        };
+        held().map_err(OpenError::at(&folder.path))
+    }
+
+    fn remove(&self, folder: &PartitionFolder) -> Result<Option<Hosted>, OpenError> {
+        let removed = self.dir.log_dir().remove_folder(&folder.path);
+        removed.map_err(OpenError::at(&folder.path))?;
+        Ok(None)
+    }
+
+    fn set_aside(&self, folder: &PartitionFolder) -> Result<Option<Hosted>, OpenError> {
+        let retired = self
+            .dir
+            .log_dir()
+            .retire_folder(&folder.path, FolderKind::Stray, unique())
+            .map_err(OpenError::at(&folder.path))?;
+        tracing::warn!(
+            "stray partition directory {} is not assigned to this broker; renamed to {}; delete it if it is \
+             not needed",
+            folder.path.display(),
+            retired.display()
+        );
+        Ok(None)
+    }
+
+    fn open(&self, folder: &PartitionFolder, key: &JournalKey) -> Hosted {
+        let (partition, topic_id) = (&folder.topic_partition, key.topic_id);
+        let config = topic_config(self.image, self.node, &partition.topic);
+        let log = match self.open_log(folder, key, &config) {
+            Ok(log) => log,
+            // One bad log does not keep the others from being served. It is half repaired, perhaps.
+            Err(error) => return self.offline(partition, Shutdown::Unclean, &error),
+        };
+        let high_watermark = offset_of(&self.checkpoints.high_watermarks, partition);
+        let end = log.log_end_offset();
+        if end < high_watermark {
+            // Rule 106: clients may have seen these records.
+            let what = format!(
+                "{partition}: log end offset is {end}, below the high watermark {high_watermark}; committed \
+                 records are lost"
+            );
+            self.tell_lacking(topic_id, partition.partition, what);
+            if config.durability == Durability::Fsync && self.journal.is_present() {
+                // It had them, and nothing else tells that its last round is damaged.
+                self.is_journal_left.store(true, Ordering::Relaxed);
+            }
+        } else if self.journal.is_in_part() {
+            let what = format!(
+                "{partition}: log end offset is {end}; any records acknowledged after it were only in the \
+                 damaged journal and are lost"
+            );
+            self.tell_lacking(topic_id, partition.partition, what);
+        }
+        let hosted = HostedPartition::new(log, topic_id, self.dir.clone(), config, high_watermark);
+        Hosted::Online(Arc::new(hosted))
+    }
+
+    fn open_log(
+        &self,
+        folder: &PartitionFolder,
+        key: &JournalKey,
+        config: &TopicConfig,
+    ) -> Result<Log, OpenError> {
+        let partition = &folder.topic_partition;
+        self.files.take().map_err(OpenError::at(&folder.path))?;
+        if self.dir.log_dir().note_file_system_of(&folder.path) {
+            tracing::info!(
+                "{partition} is on a different file system than its log directory; its files are synced \
+                 individually"
+            );
+        }
+        let journal = self.journal.rows(key);
+        let disk = self.dir.log_dir().disk();
+        let place = LogPlace {
+            disk: disk.clone(),
+            dir: folder.path.clone(),
+            topic_partition: partition.clone(),
+        };
+        let checkpoint = LogCheckpoint {
+            recovery_point: offset_of(&self.checkpoints.recovery_points, partition),
+            log_start_offset: offset_of(&self.checkpoints.log_start_offsets, partition),
+            compacted_upto: offset_of(&self.checkpoints.compacted, partition),
+            shutdown: self.last_shutdown.shutdown,
+        };
+        let high_watermark = offset_of(&self.checkpoints.high_watermarks, partition);
+        let committed = match config.durability {
+            Durability::Fsync => high_watermark,
+            // Above, a power cut takes what was acknowledged: that is no damage.
+            Durability::PageCache => high_watermark.min(checkpoint.recovery_point),
+        };
+        let (mut log, report) = Log::open_known(
+            place,
+            checkpoint,
+            Arc::new(config.log.clone()),
+            Known {
+                journal: &journal,
+                committed,
+                whole_bytes: WHOLE_BYTES / self.checkpoints.recovery_points.len().max(1) as u64,
+            },
+            self.now_ms,
+        )?;
+        self.tell_of_repairs(folder, &report);
+        // Below the checkpointed high watermark the caller reports the loss. That checkpoint may be seconds old.
+        if report.damaged_at == Some(log.log_end_offset()) && log.log_end_offset() >= high_watermark {
+            let what = format!(
+                "{partition}: truncated to offset {} at a corrupt batch; acknowledged records may be lost on \
+                 this replica; check the disk",
+                log.log_end_offset()
+            );
+            self.tell_lacking(key.topic_id, partition.partition, what);
+        }
+        if let Some(unsynced) = log.dirty() {
+            unsynced.sync().map_err(OpenError::at(&folder.path))?;
+            log.mark_synced(&unsynced);
+        }
+        Ok(log)
+    }
+}
+
+/// Whether a broker holds a replica.
+pub(super) fn is_replica(partition: &metadata::image::Partition, broker: BrokerId) -> bool {
+    partition.replicas.contains(&broker)
+}
+
+/// A name that no other folder out of use has.
+pub(super) fn unique() -> Uuid {
+    let mut bytes = [0; 16];
+    // Without entropy a retired folder takes the place of an older one of the same name.
+    let _ = getrandom::fill(&mut bytes);
+    Uuid(bytes)
+}
+
+fn offset_of(offsets: &storage::OffsetMap, partition: &TopicPartition) -> Offset {
+    offsets.get(partition).copied().unwrap_or(Offset::ZERO)
+}
+
+fn lacks_descriptors(error: &OpenError) -> bool {
+    matches!(error, OpenError::Disk { error, .. } if is_out_of_descriptors(error))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::PathBuf;
+
+    use model::Offset;
+    use replication::Acks;
+
+    use super::super::fixture::Fixture;
+    use super::super::syncer::sync_now;
+    use super::Descriptors;
+    use crate::replicas::fixture::append_value;
+
+    /// A node that was stopped with a record in `orders-0` and in `other-0`, and the folder of the first.
+    fn stopped() -> (Fixture, PathBuf) {
+        let mut fixture = Fixture::new();
+        fixture.topic("orders", 1, &[]);
+        fixture.topic("other", 1, &[]);
+        fixture.close();
+        let folder = fixture.dir.path().join("data/orders-0");
+        (fixture, folder)
+    }
+
+    fn is_offline(fixture: &Fixture, topic: &str) -> bool {
+        fixture.replicas().partition(topic, 0).is_none()
+    }
+
+    #[test]
+    fn a_linked_partition_is_served_and_is_offline_while_the_target_is_missing() {
+        let (mut fixture, folder) = stopped();
+        fixture.open().unwrap();
+        crate::replicas::fixture::commit(&fixture.replicas().partition("orders", 0).unwrap(), b"kept");
+        fixture.close();
+        let [target, away] = ["target", "away"].map(|name| fixture.dir.path().join(name));
+        std::fs::rename(&folder, &away).unwrap();
+        std::os::unix::fs::symlink(&target, &folder).unwrap();
+        fixture.open().unwrap();
+        assert!(is_offline(&fixture, "orders") && !is_offline(&fixture, "other"));
+        fixture.close();
+
+        std::fs::create_dir(&target).unwrap();
+        fixture.open().unwrap();
+        assert!(is_offline(&fixture, "orders") && !is_offline(&fixture, "other"));
+        fixture.close();
+
+        std::fs::rename(&away, &target).unwrap();
+        fixture.open().unwrap();
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        assert_eq!(orders.bounds(), Some((Offset(0), Offset(1))));
+    }
+
+    #[test]
+    fn records_whose_topic_cannot_be_told_are_kept_where_they_are_and_the_others_served() {
+        for damage in [Some("version: 7\n"), Some(""), None] {
+            let (mut fixture, folder) = stopped();
+            let metadata = folder.join("partition.metadata");
+            let sound = std::fs::read(&metadata).unwrap();
+            let segment = folder.join("00000000000000000000.log");
+            std::fs::write(&segment, b"records").unwrap();
+            match damage {
+                Some(text) => std::fs::write(&metadata, text).unwrap(),
+                None => std::fs::remove_file(&metadata).unwrap(),
+            }
+            fixture.open().unwrap();
+            assert!(is_offline(&fixture, "orders"), "{damage:?}");
+            assert!(!is_offline(&fixture, "other"), "{damage:?}");
+            assert_eq!(std::fs::read(&segment).unwrap(), b"records");
+            fixture.close();
+            // Repaired as the line in the log says, it is served.
+            std::fs::write(&metadata, sound).unwrap();
+            std::fs::write(&segment, b"").unwrap();
+            fixture.open().unwrap();
+            assert!(!is_offline(&fixture, "orders"), "{damage:?}");
+        }
+    }
+
+    /// A node that was killed with two records in `orders-0`, which was started without its `partition.metadata`, and stopped
+    /// in order; where the file is, and its content.
+    fn offline_since_a_crash() -> (Fixture, PathBuf, Vec<u8>, Vec<u8>) {
+        let (mut fixture, folder) = stopped();
+        fixture.open().unwrap();
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        for value in [&b"one"[..], &[b'x'; 2000]] {
+            append_value(&orders, Acks::Leader, value).unwrap();
+            sync_now(std::slice::from_ref(&orders));
+        }
+        orders.dir().checkpoint_high_watermarks().unwrap();
+        drop(orders);
+        fixture.kill();
+        let segment = folder.join("00000000000000000000.log");
+        let whole = std::fs::read(&segment).unwrap();
+        let metadata = folder.join("partition.metadata");
+        let sound = std::fs::read(&metadata).unwrap();
+        std::fs::remove_file(&metadata).unwrap();
+        fixture.open().unwrap();
+        assert!(is_offline(&fixture, "orders") && !is_offline(&fixture, "other"));
+        fixture.close();
+        (fixture, metadata, sound, whole)
+    }
+
+    // Otherwise it could be elected after a crash of all brokers, and make the intact replicas truncate.
+    #[test]
+    fn a_replica_with_a_damaged_batch_above_its_checkpoint_may_not_lead() {
+        let (mut fixture, folder) = stopped();
+        fixture.open().unwrap();
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        append_value(&orders, Acks::Leader, b"acknowledged").unwrap();
+        sync_now(std::slice::from_ref(&orders));
+        let topic_id = orders.topic_id();
+        drop(orders);
+        fixture.kill();
+        for checkpoint in [
+            "replication-offset-checkpoint",
+            "recovery-point-offset-checkpoint",
+        ] {
+            std::fs::write(folder.with_file_name(checkpoint), "0\n0\n").unwrap();
+        }
+        let segment = folder.join("00000000000000000000.log");
+        let mut bytes = std::fs::read(&segment).unwrap();
+        *bytes.iter_mut().nth_back(3).unwrap() ^= 1;
+        std::fs::write(&segment, bytes).unwrap();
+        fixture.open().unwrap();
+        assert_eq!(fixture.replicas().repairs()[0].lacking, [(topic_id, 0)]);
+    }
+
+    #[test]
+    fn a_log_that_was_offline_after_a_crash_is_recovered_when_it_is_opened() {
+        let (mut fixture, metadata, sound, whole) = offline_since_a_crash();
+        let segment = metadata.with_file_name("00000000000000000000.log");
+        let mut damaged = whole.clone();
+        damaged[whole.len() - 1000..].fill(0);
+        std::fs::write(&segment, damaged).unwrap();
+        std::fs::write(&metadata, sound).unwrap();
+        fixture.open().unwrap();
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        assert_eq!(
+            orders.bounds(),
+            Some((Offset(0), Offset(1))),
+            "the damaged record is cut off"
+        );
+        let left = fixture.replicas().repairs()[0].left.join("\n");
+        let lost = "orders-0: log end offset is 1, below the high watermark 2";
+        assert!(left.contains(lost), "{left}");
+        let topic_id = fixture.replicas().topics().by_name("orders").unwrap().id;
+        assert_eq!(
+            fixture.replicas().repairs()[0].lacking,
+            [(topic_id, 0)],
+            "it may not lead"
+        );
+        // From here on the directory can end in order again.
+        drop(orders);
+        fixture.close();
+        let data = fixture.dir.path().join("data");
+        assert!(storage::is_left_in_order(&storage::RealDisk, &data).unwrap());
+    }
+
+    #[test]
+    fn a_topic_made_anew_has_nothing_of_one_that_was_deleted_while_it_was_offline() {
+        let (mut fixture, metadata, ..) = offline_since_a_crash();
+        let folder = metadata.parent().unwrap();
+        // A later segment, which nothing of a new log would write over.
+        std::fs::copy(
+            folder.join("00000000000000000000.log"),
+            folder.join("00000000000000000007.log"),
+        )
+        .unwrap();
+        fixture.open().unwrap();
+        let topic_id = fixture.replicas().topics().by_name("orders").unwrap().id;
+        fixture.delete_topic(topic_id);
+        fixture.topic("orders", 1, &[]);
+        assert!(!is_offline(&fixture, "orders"));
+        assert!(!folder.join("00000000000000000007.log").exists());
+        fixture.close();
+        fixture.open().unwrap();
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        assert_eq!(orders.bounds(), Some((Offset(0), Offset(0))));
+    }
+
+    #[test]
+    fn a_limit_of_open_files_leaves_out_partitions_until_it_is_raised_and_not_the_node() {
+        let mut fixture = Fixture::new();
+        fixture.topic("orders", 20, &[]);
+        fixture.close();
+        let sound = std::mem::replace(&mut fixture.descriptors, Descriptors { all: 16 });
+        let served = |fixture: &Fixture| {
+            let is_served = |index: &i32| fixture.replicas().partition("orders", *index).is_some();
+            (0..20).filter(is_served).count()
+        };
+        fixture.open().unwrap();
+        assert_eq!(served(&fixture), 14);
+        let left = &fixture.replicas().repairs()[0].left;
+        assert!(
+            left.len() == 1
+                && left[0].starts_with("6 partitions")
+                && left[0].contains("the open file limit is 16,"),
+            "{left:?}"
+        );
+        fixture.close();
+        fixture.descriptors = sound;
+        fixture.open().unwrap();
+        assert_eq!(served(&fixture), 20);
+    }
+
+    #[test]
+    fn a_folder_that_a_crash_left_half_made_is_made_again() {
+        let (mut fixture, folder) = stopped();
+        std::fs::remove_file(folder.join("partition.metadata")).unwrap();
+        fixture.open().unwrap();
+        assert!(!is_offline(&fixture, "orders"));
+        assert!(folder.join("partition.metadata").exists());
+        // Nothing of it stays behind to be asked about at every start.
+        let left = std::fs::read_dir(fixture.dir.path().join("data")).unwrap();
+        let strays = left.filter(|entry| {
+            let name = entry.as_ref().unwrap().file_name();
+            name.to_string_lossy().ends_with("-stray")
+        });
+        assert_eq!(strays.count(), 0);
+    }
+
+    #[test]
+    fn that_a_log_lacks_records_is_known_until_the_controller_was_told() {
+        let mut fixture = Fixture::new();
+        let topic_id = fixture.topic("orders", 1, &[]);
+        crate::replicas::fixture::commit(&fixture.replicas().partition("orders", 0).unwrap(), b"x");
+        fixture.close();
+        std::fs::write(
+            fixture.dir.path().join("data/orders-0/00000000000000000000.log"),
+            b"",
+        )
+        .unwrap();
+        for _ in 0..2 {
+            fixture.open().unwrap();
+            assert_eq!(fixture.replicas().repairs()[0].lacking, [(topic_id, 0)]);
+            fixture.close();
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! A segment that is suspected or damaged: it is checked, told of once, and tried again until it is repaired or gone.
+
+use std::io;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use broker_runtime::clock::now_ms;
+use broker_runtime::metrics::Metrics;
+use model::{Offset, TopicPartition};
+use storage::{Check, Findings, RepairError, SealedSegment};
+
+use super::mend::NotMended;
+use super::{HostedPartition, Scrubber};
+
+/// The pause between two attempts doubles from the one to the other.
+const BACKOFF_MIN: Duration = Duration::from_millis(250);
+const BACKOFF_MAX: Duration = Duration::from_secs(5 * 60);
+
+/// See the module.
+pub(super) struct Case {
+    pub(super) due: Instant,
+    backoff: Duration,
+    findings: Option<Findings>,
+    /// Where it counts as damaged, since that was first confirmed.
+    counted: Option<Arc<Metrics>>,
+    /// Why it is not repaired, as the log has said last.
+    told: String,
+}
+
+impl Case {
+    pub(super) fn new() -> Case {
+        Case {
+            due: Instant::now(),
+            backoff: BACKOFF_MIN,
+            findings: None,
+            counted: None,
+            told: String::new(),
+        }
+    }
+
+    pub(super) fn is_confirmed(&self) -> bool {
+        self.counted.is_some()
+    }
+
+    /// A check has found damage: a repair is due.
+    pub(super) fn confirm(&mut self, findings: Findings, metrics: &Arc<Metrics>) {
+        if self.counted.replace(metrics.clone()).is_none() {
+            tell(&findings);
+            Metrics::add(&metrics.scrubbing.damaged, 1);
+            Metrics::add(&metrics.scrubbing.found, 1);
+        }
+        self.findings = Some(findings);
+        self.due = Instant::now();
+    }
+}
+
+impl Drop for Case {
+    fn drop(&mut self) {
+        if let Some(metrics) = &self.counted {
+            metrics.scrubbing.damaged.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+}
+
+fn tell(findings: &Findings) {
+    for index in &findings.wrong_indexes {
+        tracing::warn!(
+            "index {} does not match its segment; rebuilding it; no records are affected",
+            index.display()
+        );
+    }
+    if let (Some(first), Some(last)) = (findings.holes.first(), findings.holes.last()) {
+        tracing::error!(
+            places = findings.holes.len(),
+            "segment {} is corrupt at byte {}: {}; offsets from {} up to {} (exclusive) are affected; check \
+             the disk",
+            findings.sealed.path().display(),
+            first.positions.start,
+            first.fault,
+            first.offsets.start,
+            last.offsets.end
+        );
+    }
+}
+
+impl Scrubber {
+    /// Does what can be done now about a case.
+    pub(super) fn attend(&mut self, key: (TopicPartition, Offset)) {
+        let (Some(mut case), Some(partition)) = (self.cases.remove(&key), self.dir.member(&key.0)) else {
+            return;
+        };
+        if self.attempt(&partition, key.1, &mut case).is_continue() {
+            case.due = Instant::now() + case.backoff;
+            case.backoff = (case.backoff * 2).min(BACKOFF_MAX);
+            self.cases.insert(key, case);
+        }
+    }
+
+    /// Breaks when the case is closed.
+    fn attempt(&self, partition: &Arc<HostedPartition>, base: Offset, case: &mut Case) -> ControlFlow<()> {
+        case.findings.take_if(|it| !partition.still_has(&it.sealed));
+        if case.findings.is_none() {
+            self.examine(partition, base, case)?;
+        }
+        let Some(findings) = &mut case.findings else {
+            return ControlFlow::Continue(());
+        };
+        let path = findings.sealed.path();
+        match self.mend(partition, findings) {
+            Ok(how) => {
+                // As loud as a warning: who has seen the damage waits for this.
+                tracing::warn!("segment {} is repaired: {how}", path.display());
+                partition.forget_damage(base);
+                Metrics::add(&self.metrics.scrubbing.repaired, 1);
+                return ControlFlow::Break(());
+            }
+            Err(NotMended::Repair(RepairError::Overtaken)) => {}
+            Err(NotMended::Repair(RepairError::Outdated)) => case.findings = None,
+            Err(error) => {
+                let why = format!("{error}; {}", error.remedy(findings));
+                if why != case.told {
+                    tracing::error!("segment {} is not repaired: {why}", path.display());
+                    case.told = why;
+                }
+            }
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Checks the segment if that is possible by now. Breaks when it is sound, or gone.
+    fn examine(&self, partition: &HostedPartition, base: Offset, case: &mut Case) -> ControlFlow<()> {
+        if partition.with(|replica, _| replica.log().has_segment(base)) != Some(true) {
+            // Retention may have taken away what stopped the cleaner.
+            partition.forget_damage(base);
+            return ControlFlow::Break(());
+        }
+        if let Some(Err(error)) = partition.with_files(|replica, _| replica.seal_suspect(base, now_ms())) {
+            let name = partition.topic_partition();
+            tracing::warn!("{name}: segment {base} may be corrupt and cannot be rolled yet: {error}");
+        }
+        let Some(sealed) = partition.sealed_segment(base) else {
+            return ControlFlow::Continue(());
+        };
+        match self.check_at_once(partition, &sealed) {
+            _ if self.dir.scrubber.is_stopped() || !partition.still_has(&sealed) => {}
+            Ok(Some(findings)) => case.confirm(findings, &self.metrics),
+            Ok(None) => return ControlFlow::Break(()),
+            Err(error) => self.not_checked(partition, &sealed, &error),
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Without pauses: somebody waits for these records.
+    fn check_at_once(
+        &self,
+        partition: &HostedPartition,
+        sealed: &SealedSegment,
+    ) -> io::Result<Option<Findings>> {
+        let mut check = Check::begin(sealed.clone())?;
+        while let Some(read) = check.step()? {
+            Metrics::add(&self.metrics.scrubbing.checked_bytes, read);
+            if self.dir.scrubber.is_stopped() {
+                return Err(io::ErrorKind::Interrupted.into());
+            }
+        }
+        check.finish(partition.compacted_upto())
+    }
+}
+
+impl HostedPartition {
+    pub(super) fn sealed_segment(&self, offset: Offset) -> Option<SealedSegment> {
+        self.with(|replica, _| replica.log().sealed_segment(offset, replica.high_watermark()))?
+    }
+
+    pub(super) fn still_has(&self, sealed: &SealedSegment) -> bool {
+        // A check may have missed files whose folder is getting another name.
+        let _stays = self.home.stay();
+        self.with(|replica, _| replica.log().still_has(sealed)) == Some(true)
+    }
+
+    /// A segment is damaged no longer: compaction may go on, and new damage there is news.
+    pub(super) fn forget_damage(&self, segment: Offset) {
+        self.damage_told.lock().retain(|(told, _)| *told != segment);
+        self.clean_again();
+    }
+}
