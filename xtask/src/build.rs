@@ -88,7 +88,7 @@ impl Drop for BuildAhead {
 /// use those that are for tests.
 pub(crate) fn check_features() -> Result<()> {
     let is_shipped = |it: &&Source| {
-        ["core/", "server/", "crates/"]
+        ["core/", "server/", "tools/", "crates/"]
             .iter()
             .any(|top| it.path.starts_with(top))
     };

@@ -1,23 +1,19 @@
 //! The command line of `gracchus`: the subcommands and what they have in common.
 
-use std::io::IsTerminal as _;
 use std::path::PathBuf;
-use std::pin::Pin;
 use std::process::ExitCode;
-use std::time::Duration;
 
 use anyhow::Context as _;
-use clap::{Args, CommandFactory as _, Parser, Subcommand, ValueEnum};
-use client::{Client, ClientConfig, SettingTarget, apply_settings};
-
-use crate::commands::balancing::brokers;
-use crate::commands::cluster::servers_here;
-use crate::commands::{
-    acl, client_keys, cluster, config, consume, dev, group, import, log, migration, mirror, partition, perf,
-    produce, quorum, quota, records, server, sql, storage, token, top, topic, transaction, upgrade, user,
-    web,
+use clap::{CommandFactory as _, Parser, Subcommand};
+use gracchus_commands::balancing::brokers;
+use gracchus_commands::{
+    acl, cluster, config, consume, dev, group, import, log, mirror, partition, perf, produce, quorum, quota,
+    records, server, sql, storage, token, top, topic, transaction, upgrade, user, web,
 };
-use crate::{exit, failure, reference};
+use gracchus_terminal::runtime::with_runtime;
+use gracchus_terminal::{exit, failure};
+
+use crate::reference;
 
 /// An event-streaming platform that speaks the Apache Kafka protocol.
 #[derive(Debug, Parser)]
@@ -55,7 +51,7 @@ enum Command {
     Upgrade(upgrade::UpgradeCommand),
     /// Migrate a running cluster from Apache Kafka to Gracchus, or back
     #[command(subcommand)]
-    Move(migration::MoveCommand),
+    Move(gracchus_migration::MoveCommand),
     /// Create, list, describe, alter and delete topics
     #[command(subcommand)]
     Topic(topic::TopicCommand),
@@ -123,118 +119,6 @@ enum Command {
     },
 }
 
-/// How long a tool tries to connect.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(3);
-
-/// How results are printed.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Format {
-    /// Human-readable tables and text
-    #[default]
-    Table,
-    /// JSON: one value, or one value per line for streaming output
-    Json,
-}
-
-/// How a tool reaches a cluster.
-#[derive(Clone, Debug, Args)]
-pub(crate) struct Connect {
-    /// Bootstrap brokers, as comma-separated host:port [default: localhost:9092, plus the other brokers of a
-    /// running ./gracchus-cluster that uses this address]
-    #[arg(short, long, value_name = "SERVERS", env = "GRACCHUS_BOOTSTRAP_SERVER")]
-    pub(crate) bootstrap_server: Option<String>,
-    /// Kafka client properties file with connection properties: security.protocol, ssl.*, sasl.*,
-    /// bootstrap.servers
-    #[arg(long, value_name = "FILE", env = "GRACCHUS_COMMAND_CONFIG")]
-    pub(crate) command_config: Option<PathBuf>,
-    /// Kafka client property; repeatable
-    #[arg(short = 'X', long = "command-property", alias = "setting", value_name = "KEY=VALUE",
-          value_parser = key_value)]
-    pub(crate) settings: Vec<(String, String)>,
-}
-
-/// Where `gracchus dev` serves.
-const DEFAULT_SERVER: &str = "localhost:9092";
-
-impl Connect {
-    /// The brokers that were named, and no others. Where none was: the usual address may be that of a node of the cluster
-    /// that `cluster up` runs `here`, and killed to try it out.
-    fn servers(&self, here: impl FnOnce() -> Option<String>) -> String {
-        let has_default = |servers: &String| {
-            servers
-                .split(',')
-                .any(|server| [DEFAULT_SERVER, "127.0.0.1:9092"].contains(&server))
-        };
-        let servers = self
-            .bootstrap_server
-            .clone()
-            .or_else(|| here().filter(has_default));
-        servers.unwrap_or_else(|| DEFAULT_SERVER.to_owned())
-    }
-
-    pub(crate) fn in_file(&self) -> anyhow::Result<Vec<(String, String)>> {
-        let Some(file) = &self.command_config else {
-            return Ok(Vec::new());
-        };
-        let mut given = broker::config::Given::in_file(file)?;
-        for (key, value) in &self.settings {
-            given.remove_replaced_by(key, value);
-        }
-        Ok(client_keys::resolved(&given)?)
-    }
-
-    /// The client, and `target`, with the settings that were given.
-    pub(crate) async fn client_with<'a>(
-        &self,
-        target: Option<&'a mut (dyn SettingTarget + 'a)>,
-    ) -> anyhow::Result<Client> {
-        let mut config = ClientConfig {
-            client_id: "gracchus-cli".to_owned(),
-            ..ClientConfig::default()
-        };
-        let in_file = self.in_file()?;
-        client_keys::check(in_file.iter().map(|(key, _)| key));
-        for (key, value) in in_file {
-            if config.knows(&key) {
-                config.apply(&key, &value)?;
-            } else if target.as_ref().is_some_and(|target| target.knows(&key)) {
-                // One file serves all commands: its `group.id` must not make a look at a topic move a group.
-                eprintln!("warning: ignoring `{key}` in --command-config; set it with -X");
-            }
-        }
-        let names_none = config.bootstrap_servers.is_empty() && config.bootstrap_controllers.is_empty();
-        if self.bootstrap_server.is_some() || names_none {
-            config.set("bootstrap.servers", &self.servers(servers_here))?;
-        }
-        let settings = self
-            .settings
-            .iter()
-            .map(|(key, value)| (key.as_str(), value.as_str()));
-        let unknown = match target {
-            Some(target) => apply_settings(&mut [&mut config, target], settings)?,
-            None => apply_settings(&mut [&mut config], settings)?,
-        };
-        for key in unknown {
-            eprintln!("warning: unknown client property `{key}`");
-        }
-        let client = Client::new(config).map_err(|error| failure::Usage(error.to_string()))?;
-        client.connect(PATIENCE).await?;
-        Ok(client)
-    }
-
-    pub(crate) async fn client(&self) -> anyhow::Result<Client> {
-        self.client_with(None).await
-    }
-}
-
-/// Splits `key=value`.
-pub(crate) fn key_value(text: &str) -> Result<(String, String), String> {
-    match text.split_once('=') {
-        Some((key, value)) if !key.trim().is_empty() => Ok((key.trim().to_owned(), value.to_owned())),
-        _ => Err("expected KEY=VALUE".to_owned()),
-    }
-}
-
 /// Runs `gracchus` with these arguments.
 pub(crate) fn run(arguments: &[String]) -> ExitCode {
     let cli = match Cli::try_parse_from(arguments) {
@@ -255,7 +139,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Broker(command) => with_runtime(brokers::run(command)),
         Command::Quorum(command) => with_runtime(quorum::run(command)),
         Command::Upgrade(command) => with_runtime(upgrade::run(command)),
-        Command::Move(command) => with_runtime(migration::run(command)),
+        Command::Move(command) => with_runtime(gracchus_migration::run(command)),
         Command::Topic(command) => with_runtime(topic::run(command)),
         Command::Partition(command) => with_runtime(partition::run(command)),
         Command::Records(command) => with_runtime(records::run(command)),
@@ -276,46 +160,17 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Completion { shell } => {
             let mut text = Vec::new();
             clap_complete::generate(shell, &mut Cli::command(), "gracchus", &mut text);
-            crate::output::text(&String::from_utf8_lossy(&text))
+            gracchus_terminal::output::text(&String::from_utf8_lossy(&text))
         }
         Command::Man { folder } => {
             let written = clap_mangen::generate_to(Cli::command(), &folder);
             written.with_context(|| folder.display().to_string())
         }
-        Command::Reference { page } => crate::output::text(&reference::text(page, Cli::command())),
+        Command::Reference { page } => {
+            gracchus_terminal::output::text(&reference::text(page, Cli::command()))
+        }
     };
     failure::exit_code(outcome)
-}
-
-/// Runs a tool to its end on one thread.
-pub(crate) fn with_runtime<T>(work: impl Future<Output = anyhow::Result<T>>) -> anyhow::Result<T> {
-    run_to_end(Box::pin(work))
-}
-
-/// The type of the work is erased: else the runtime's loop is compiled once for each tool.
-fn run_to_end<T>(work: Pin<Box<dyn Future<Output = anyhow::Result<T>> + '_>>) -> anyhow::Result<T> {
-    log_to_stderr();
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    let outcome = runtime.block_on(work);
-    // A read of the terminal may be under way on a thread of its own; it must not hold up the end.
-    runtime.shutdown_background();
-    outcome
-}
-
-/// What the client has to say beside results goes to the error output: warnings, or what `GRACCHUS_LOG` chooses.
-fn log_to_stderr() {
-    let lines = tracing_subscriber::fmt()
-        .with_env_filter(crate::log_levels::env_filter(&server::log_filter("warn")))
-        .with_target(false);
-    // A second runtime in one process finds it there.
-    let _ = lines
-        .with_writer(std::io::stderr)
-        .with_ansi(std::io::stderr().is_terminal())
-        .without_time()
-        .fmt_fields(crate::log_fields::TextFields)
-        .try_init();
 }
 
 #[cfg(test)]
@@ -325,27 +180,5 @@ mod tests {
     #[test]
     fn the_command_line_is_well_formed() {
         Cli::command().debug_assert();
-    }
-
-    #[test]
-    fn a_setting_needs_a_name() {
-        assert_eq!(key_value("a=b=c"), Ok(("a".to_owned(), "b=c".to_owned())));
-        assert!(key_value("=b").is_err());
-        assert!(key_value("a").is_err());
-    }
-
-    #[test]
-    fn a_cluster_in_this_folder_is_asked_only_where_no_server_is_named() {
-        let here = "localhost:9092,localhost:9093";
-        let servers = |named: Option<&str>| {
-            let connect = Connect {
-                bootstrap_server: named.map(str::to_owned),
-                command_config: None,
-                settings: Vec::new(),
-            };
-            connect.servers(|| Some(here.to_owned()))
-        };
-        assert_eq!(servers(None), here);
-        assert_eq!(servers(Some(DEFAULT_SERVER)), DEFAULT_SERVER);
     }
 }

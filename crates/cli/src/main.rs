@@ -6,22 +6,7 @@
 use std::process::ExitCode;
 
 mod args;
-mod bar;
-mod commands;
-mod exit;
-mod failure;
-mod log_dump;
-mod log_fields;
-mod log_json;
-mod log_levels;
-mod log_line;
-mod log_targets;
-mod output;
-mod perf;
 mod reference;
-mod scripts;
-mod signals;
-mod times;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -30,7 +15,7 @@ fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args_os()
         .map(|argument| argument.to_string_lossy().into_owned())
         .collect();
-    match scripts::Invocation::of(&arguments) {
+    match gracchus_scripts::Invocation::of(&arguments) {
         Some(invocation) => invocation.run(),
         None => args::run(&arguments),
     }

@@ -27,7 +27,7 @@ const ROOMS: &[(&str, &[&str])] = &[
         ],
     ),
     ("streams", &["crates/streams/"]),
-    ("tools", &["crates/cli/", "crates/views/"]),
+    ("tools", &["tools/", "crates/cli/", "crates/views/"]),
     (
         "http",
         &[

@@ -35,7 +35,9 @@ impl Source {
     /// Every Rust file of the workspace, fuzz targets and the bench included.
     pub(crate) fn read_tree(root: &Path) -> Result<Vec<Source>> {
         let mut sources = Vec::new();
-        for shelf in ["core", "server", "crates", "xtask", "bench", "fuzz", "sql"] {
+        for shelf in [
+            "core", "server", "tools", "crates", "xtask", "bench", "fuzz", "sql",
+        ] {
             collect(root, &root.join(shelf), &mut sources)?;
         }
         sources.sort_by(|a, b| a.path.cmp(&b.path));

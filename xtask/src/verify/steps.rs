@@ -53,6 +53,7 @@ const ALL: &[&str] = &[""];
 const RUST: &[&str] = &[
     "core/",
     "server/",
+    "tools/",
     "crates/",
     "tests/",
     "deploy/",
@@ -72,7 +73,7 @@ pub(super) const STEPS: &[Step] = &[
     step(
         "deny",
         20,
-        &["Cargo.", "deny.toml", "core/", "server/", "crates/"],
+        &["Cargo.", "deny.toml", "core/", "server/", "tools/", "crates/"],
         deny,
     )
     .needs(&[tools::DENY]),

@@ -8,13 +8,12 @@ use model::config::{
     ConfigKey, broker_keys, client_metrics_keys, group_keys, hidden_broker_keys, topic_keys,
 };
 
-use crate::scripts;
-
 /// Every command of `gracchus` and of Kafka's scripts with what it takes, hidden ones and aliases included.
 pub(super) fn commands(gracchus: Command) -> String {
-    let shell_flags = scripts::SERVER_START_SHELL_FLAGS.map(|flag| format!("kafka-server-start {flag}\n"));
+    let shell_flags =
+        gracchus_scripts::SERVER_START_SHELL_FLAGS.map(|flag| format!("kafka-server-start {flag}\n"));
     let mut lines = BTreeSet::from(shell_flags);
-    for mut command in scripts::syntaxes().chain([gracchus]) {
+    for mut command in gracchus_scripts::syntaxes().chain([gracchus]) {
         // Passes global flags down to subcommands.
         command.build();
         add_command(&mut lines, command.get_name(), &command);

@@ -1,0 +1,379 @@
+//! The folder of a cluster on this machine: `node-ID` for each node, with its `server.properties`, its data and its log.
+//!
+//! What is there is never written over: settings that somebody changed stay, and so does what is formatted.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use broker::config::{Changes, Given, NodeConfig, WebConfig, read_file, rewrite};
+use broker::format::{FormatOptions, IfFormatted, InitialControllers, format, new_id};
+use gracchus_terminal::failure::Usage;
+use model::property_line;
+use storage::{Disk, RealDisk};
+
+use super::node::Node;
+use crate::dev::{identity, now_ms};
+use crate::server::described;
+
+const HOST: &str = "localhost";
+
+/// Controllers listen so far above their brokers.
+const CONTROLLERS_ABOVE: u16 = 100;
+/// And the console, the schema registry and the REST proxy so far.
+const CONSOLES_ABOVE: u16 = 200;
+
+/// More nodes would share ports with controllers, and no machine serves them.
+pub(super) const NODES_MAX: u16 = 99;
+
+pub(super) const DISKS_MAX: u16 = 16;
+
+const NODE: &str = "node-";
+/// The folder of a node that has left; its id is not given again.
+const REMOVED: &str = "removed-";
+
+/// The voters of a new cluster, while not all of its nodes are formatted: each must be told the same.
+const FIRST_VOTERS: &str = "first-voters";
+
+const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
+const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
+
+/// The nodes of the cluster in a folder, by id; none where there is no cluster.
+pub(super) fn nodes(folder: &Path) -> anyhow::Result<Vec<Node>> {
+    let mut nodes = Vec::new();
+    let entries = match std::fs::read_dir(folder) {
+        Ok(entries) => entries,
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(nodes),
+        Err(error) => return Err(error).with_context(|| format!("cannot read {}", folder.display())),
+    };
+    // What is logged and signalled names whole paths.
+    let folder = folder.canonicalize()?;
+    for entry in entries {
+        let name = entry?.file_name();
+        let id = name
+            .to_str()
+            .and_then(|name| name.strip_prefix(NODE)?.parse().ok());
+        if let Some(id) = id {
+            nodes.push(Node::new(id, folder.join(&name)));
+        }
+    }
+    nodes.retain(|node| node.properties().exists());
+    nodes.sort_by_key(|node| node.id);
+    Ok(nodes)
+}
+
+/// Those of the nodes that `ids` names; all of them when it names none.
+pub(super) fn chosen(folder: &Path, ids: &[i32]) -> anyhow::Result<Vec<Node>> {
+    let mut nodes = nodes(folder)?;
+    if nodes.is_empty() {
+        let text = format!(
+            "no cluster in {}; create one with `gracchus cluster up`, or specify another directory with -d",
+            folder.display()
+        );
+        return Err(Usage(text).into());
+    }
+    let known: Vec<_> = nodes.iter().map(|node| node.id.to_string()).collect();
+    if let Some(id) = ids.iter().find(|id| nodes.iter().all(|node| node.id != **id)) {
+        let text = format!("node {id} does not exist (node ids: {})", known.join(", "));
+        return Err(Usage(text).into());
+    }
+    nodes.retain(|node| ids.is_empty() || ids.contains(&node.id));
+    Ok(nodes)
+}
+
+/// Whether the ports of a new cluster are free: once it is made, its folder keeps them.
+pub(super) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
+    let steps = (0..count).flat_map(|step| [step, step + CONTROLLERS_ABOVE, step + CONSOLES_ABOVE]);
+    for port in steps.filter_map(|step| port.checked_add(step)) {
+        let bound = std::net::TcpListener::bind((HOST, port));
+        if bound.is_err_and(|error| error.kind() == std::io::ErrorKind::AddrInUse) {
+            anyhow::bail!(
+                "port {port} is in use; stop the process that uses it, or choose other ports with `cluster \
+                 up --port`"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Makes the settings of a cluster of `count` nodes, whose brokers listen from `port` on and have `disks` log
+/// directories each.
+pub(super) fn make(folder: &Path, count: u16, port: u16, disks: u16) -> anyhow::Result<Vec<Node>> {
+    let last = u32::from(port) + u32::from(CONSOLES_ABOVE) + u32::from(count);
+    if port == 0 || last > u32::from(u16::MAX) {
+        let text = format!(
+            "invalid --port {port}: the cluster needs the ports {port} to {last}; choose another port"
+        );
+        return Err(Usage(text).into());
+    }
+    std::fs::create_dir_all(folder).with_context(|| format!("cannot create {}", folder.display()))?;
+    let folder = folder.canonicalize()?;
+    if folder.to_string_lossy().contains(',') {
+        let text = format!(
+            "invalid directory {}: a path in log.dirs cannot contain a comma",
+            folder.display()
+        );
+        return Err(Usage(text).into());
+    }
+    for id in 1..=count {
+        let node = Node::new(id.into(), folder.join(format!("{NODE}{id}")));
+        std::fs::create_dir_all(&node.dir)?;
+        let settings = settings(&node, count, port, disks);
+        std::fs::write(node.properties(), settings)
+            .with_context(|| format!("cannot write {}", node.properties().display()))?;
+    }
+    nodes(&folder)
+}
+
+/// The `server.properties` of one node: what a cluster needs, and the copies that so many nodes can hold.
+fn settings(node: &Node, count: u16, port: u16, disks: u16) -> String {
+    let broker = |id: u16| port + id - 1;
+    let controller = |id: u16| broker(id) + CONTROLLERS_ABOVE;
+    let id = u16::try_from(node.id).unwrap_or(1);
+    let voters: Vec<_> = (1..=count)
+        .map(|id| format!("{HOST}:{}", controller(id)))
+        .collect();
+    let copies = count.min(3).to_string();
+    let minimum = if count > 2 { "2" } else { "1" };
+    let mut text = "# Generated by `gracchus cluster up`, which never overwrites this file.\n".to_owned();
+    for (key, value) in [
+        ("process.roles", "broker,controller"),
+        ("node.id", &node.id.to_string()),
+        (
+            "listeners",
+            &format!(
+                "PLAINTEXT://{HOST}:{},CONTROLLER://{HOST}:{}",
+                broker(id),
+                controller(id)
+            ),
+        ),
+        ("controller.listener.names", "CONTROLLER"),
+        (BOOTSTRAP_SERVERS, &voters.join(",")),
+        // A node whose data was deleted votes again by itself.
+        (AUTO_JOIN, "true"),
+        ("log.dirs", &log_dirs(node, disks.into())),
+        ("default.replication.factor", &copies),
+        ("min.insync.replicas", minimum),
+        ("offsets.topic.replication.factor", &copies),
+        ("transaction.state.log.replication.factor", &copies),
+        ("transaction.state.log.min.isr", minimum),
+        ("share.coordinator.state.topic.replication.factor", &copies),
+        ("share.coordinator.state.topic.min.isr", minimum),
+        ("group.initial.rebalance.delay.ms", "0"),
+    ] {
+        let _ = write!(text, "{}", property_line(key, value));
+    }
+    for key in WebConfig::KEYS {
+        let _ = write!(text, "{}", property_line(key, &console_of(broker(id))));
+    }
+    text
+}
+
+fn console_of(broker: u16) -> String {
+    format!("http://{HOST}:{}", broker + CONSOLES_ABOVE)
+}
+
+/// `data`, `data-2` and so on; the first has the metadata.
+fn log_dirs(node: &Node, count: usize) -> String {
+    let names = (1..=count).map(|number| match number {
+        1 => "data".to_owned(),
+        _ => format!("data-{number}"),
+    });
+    let dirs: Vec<String> = names
+        .map(|name| node.dir.join(name).display().to_string())
+        .collect();
+    dirs.join(",")
+}
+
+/// A node that is to be added.
+#[derive(Debug)]
+pub(super) struct Newcomer {
+    /// The highest id that the cluster knows.
+    pub(super) above: i32,
+    pub(super) is_voter: bool,
+    pub(super) disks: Option<u16>,
+}
+
+/// Makes the settings of one more node: those of the first, with what somebody has changed there.
+pub(super) fn add(
+    folder: &Path,
+    nodes: &[Node],
+    configs: &[NodeConfig],
+    newcomer: &Newcomer,
+) -> anyhow::Result<Node> {
+    let (first, model) = nodes.first().zip(configs.first()).context("no cluster found")?;
+    let folder = folder.canonicalize()?;
+    let last = nodes.iter().map(|node| node.id).fold(newcomer.above, i32::max);
+    let mut ids = last.saturating_add(1)..=i32::from(NODES_MAX);
+    let id = ids.find(|id| !folder.join(format!("{REMOVED}{id}")).exists());
+    let id = id.with_context(|| format!("a local cluster is limited to node ids up to {NODES_MAX}"))?;
+    let own = model.advertised.first().map_or(0, |told| i32::from(told.port));
+    let highest = u16::try_from(own + id - first.id + i32::from(CONSOLES_ABOVE));
+    let port = highest.context("no ports available above the cluster's ports")? - CONSOLES_ABOVE;
+    let controller = port + CONTROLLERS_ABOVE;
+    check_ports(1, port)?;
+    let node = Node::new(id, folder.join(format!("{NODE}{id}")));
+    let (mut roles, mut listeners) = ("broker".to_owned(), format!("PLAINTEXT://{HOST}:{port}"));
+    if newcomer.is_voter {
+        roles += ",controller";
+        listeners += &format!(",CONTROLLER://{HOST}:{controller}");
+    }
+    let voters = configs.iter().filter_map(|it| it.advertised_controllers.first());
+    let voters: Vec<String> = voters.map(|it| format!("{}:{}", it.host, it.port)).collect();
+    let disks = newcomer.disks.map_or(model.log_dirs.len(), usize::from);
+    let changes = [
+        ("process.roles", Some(roles)),
+        ("node.id", Some(id.to_string())),
+        ("listeners", Some(listeners)),
+        ("log.dirs", Some(log_dirs(&node, disks))),
+        (
+            BOOTSTRAP_SERVERS,
+            model.quorum.voters.is_empty().then(|| voters.join(",")),
+        ),
+        (AUTO_JOIN, newcomer.is_voter.then(|| "true".to_owned())),
+        // Those of the first node are its own.
+        ("advertised.listeners", None),
+        ("metadata.log.dir", None),
+        ("cordoned.log.dirs", None),
+        ("http.listener", None),
+        ("audit.log.file", None),
+    ];
+    let consoles = model.web.served().map(|(key, _)| (key, Some(console_of(port))));
+    let changes = changes.into_iter().chain(consoles);
+    let changes: Changes = changes.map(|(key, value)| (key.to_owned(), value)).collect();
+    let settings = rewrite(&read_file(&first.properties())?, &changes, "gracchus cluster add");
+    // With its file it is a node of the cluster: that is there whole or not at all.
+    std::fs::create_dir_all(&node.dir)?;
+    RealDisk.replace(&node.properties(), &settings)?;
+    Ok(node)
+}
+
+/// Has a node be none of the cluster any more; where its files are now.
+pub(super) fn put_aside(node: &Node) -> anyhow::Result<PathBuf> {
+    let aside = node.dir.with_file_name(format!("{REMOVED}{}", node.id));
+    std::fs::rename(&node.dir, &aside).with_context(|| format!("cannot rename {}", node.dir.display()))?;
+    Ok(aside)
+}
+
+/// What a node's file comes to. Variables do not count: they would say the same of each node.
+pub(super) fn config(node: &Node) -> anyhow::Result<NodeConfig> {
+    Ok(described(&Given::in_file(&node.properties())?)?)
+}
+
+/// The same of all of them.
+pub(super) fn configs(nodes: &[Node]) -> anyhow::Result<Vec<NodeConfig>> {
+    nodes.iter().map(config).collect()
+}
+
+/// Formats the nodes that are not formatted yet, for the cluster of those that are.
+pub(super) fn format_new(folder: &Path, configs: &[NodeConfig]) -> anyhow::Result<()> {
+    let known = configs
+        .iter()
+        .flat_map(|config| &config.log_dirs)
+        .find_map(|dir| identity(dir));
+    let noted = folder.join(FIRST_VOTERS);
+    if known.is_none() && configs.iter().all(|config| config.quorum.voters.is_empty()) {
+        std::fs::write(&noted, first_voters(configs)?)?;
+        std::fs::File::open(&noted)?.sync_all()?;
+    }
+    let first_voters = std::fs::read_to_string(&noted).ok();
+    let cluster_id = match known {
+        Some(known) => known.cluster_id,
+        None => new_id()?.to_string(),
+    };
+    let options = FormatOptions {
+        if_formatted: IfFormatted::Skip,
+        initial_controllers: first_voters
+            .clone()
+            .map_or(InitialControllers::None, InitialControllers::Given),
+        ..FormatOptions::standalone(cluster_id)
+    };
+    let disk: Arc<dyn Disk> = Arc::new(RealDisk);
+    for config in configs {
+        format(&disk, config, &options, now_ms())?;
+    }
+    // From now on an empty disk must not pass for one of theirs.
+    if first_voters.is_some() {
+        std::fs::remove_file(&noted)?;
+        std::fs::File::open(folder)?.sync_all()?;
+    }
+    Ok(())
+}
+
+/// The controllers, each with a new id for its directory, as `--initial-controllers` takes them.
+fn first_voters(configs: &[NodeConfig]) -> anyhow::Result<String> {
+    let mut voters = Vec::new();
+    for config in configs {
+        if let Some(own) = config.advertised_controllers.first() {
+            voters.push(format!(
+                "{}@{}:{}:{}",
+                config.node_id,
+                own.host,
+                own.port,
+                new_id()?
+            ));
+        }
+    }
+    Ok(voters.join(","))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_is_made_once_and_each_node_knows_the_others() {
+        let folder = tempfile::tempdir().unwrap();
+        let folder = folder.path().join("cluster");
+        assert!(nodes(&folder).unwrap().is_empty());
+        assert!(
+            chosen(&folder, &[])
+                .unwrap_err()
+                .to_string()
+                .contains("cluster up")
+        );
+        let made = make(&folder, 3, 9092, 2).unwrap();
+        let configs: Vec<_> = made.iter().map(|node| config(node).unwrap()).collect();
+        for (config, port) in configs.iter().zip(9092..) {
+            assert_eq!(config.advertised[0].port, port);
+            assert_eq!(config.quorum.bootstrap_servers.len(), 3);
+            assert_eq!(config.log_dirs.len(), 2);
+            assert_eq!(config.groups.offsets_topic_replication_factor, 3);
+            let own = config.advertised_controllers[0].port;
+            assert!(config.quorum.bootstrap_servers.iter().any(|it| it.port == own));
+        }
+        format_new(&folder, &configs).unwrap();
+        let meta = |node: &Node| identity(&node.dir.join("data")).unwrap();
+        let id = |node: &Node| meta(node).cluster_id;
+        let disk = meta(&made[1]).directory_id;
+        let ids: Vec<_> = made.iter().map(id).collect();
+        assert!(ids[0] == ids[1] && ids[1] == ids[2], "{ids:?}");
+        // A node with a new disk joins the others again.
+        std::fs::remove_dir_all(made[1].dir.join("data")).unwrap();
+        format_new(&folder, &configs).unwrap();
+        assert_eq!(id(&made[1]), ids[0]);
+        assert_ne!(
+            meta(&made[1]).directory_id,
+            disk,
+            "and not as the voter that it was"
+        );
+        assert_eq!(chosen(&folder, &[2]).unwrap().len(), 1);
+        assert!(
+            chosen(&folder, &[4])
+                .unwrap_err()
+                .to_string()
+                .contains("node ids: 1, 2, 3")
+        );
+    }
+
+    #[test]
+    fn a_cluster_without_room_for_its_ports_is_refused() {
+        let folder = tempfile::tempdir().unwrap();
+        for port in [0, 65_500] {
+            let error = make(folder.path(), 3, port, 1).unwrap_err().to_string();
+            assert!(error.contains("choose another"), "{error}");
+        }
+        assert!(nodes(folder.path()).unwrap().is_empty());
+    }
+}
