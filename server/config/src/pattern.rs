@@ -10,7 +10,7 @@ pub struct Limits {
     pub text_bytes: usize,
     /// Its memory once compiled: 32 bytes a letter, about.
     pub compiled_bytes: usize,
-    /// See [`width`].
+    /// See `width`.
     pub width: usize,
 }
 

@@ -8,7 +8,7 @@ use jiff::{SignedDuration, Timestamp, ZonedDateTime};
 use model::counted;
 use regex::{Captures, Regex};
 
-/// What [`parse`] takes, for messages.
+/// What `parse` takes, for messages.
 pub const EXPECTED: &str = "-15m, 14:30, 2026-12-17T14:30, with or without a zone such as Z or +01:00, or @SECONDS or @MILLISECONDS since 1970";
 
 /// Below this a number counts seconds, from it on milliseconds: 1973 as the one, 5138 as the other.

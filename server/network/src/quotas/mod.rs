@@ -141,7 +141,7 @@ impl Quotas {
     }
 
     /// For how long a new connection from an address waits before it is served; `None` for one that would have to wait longer
-    /// than [`CONNECTION_WAIT_MAX`], and is closed after that (KIP-612).
+    /// than `CONNECTION_WAIT_MAX`, and is closed after that (KIP-612).
     pub fn connected(&self, quotas: &ClientQuotas, ip: IpAddr) -> Option<Duration> {
         if quotas.is_empty() {
             return Some(Duration::ZERO);
