@@ -6,7 +6,7 @@ import { build } from "vite";
 
 const MOST_BYTES = 300_000;
 const EMBEDDED = { "index.html": "index.html", "app.js": "app.js.gz", "app.css": "app.css.gz" };
-const pages = new URL("../../crates/console/pages/", import.meta.url);
+const pages = new URL("../../services/console/pages/", import.meta.url);
 
 function fail(why) {
   console.error(why);
@@ -36,7 +36,7 @@ for (const { name, plain, stored } of files) {
   if (process.argv.includes("--check")) {
     // Unpacked, because versions of zlib pack differently.
     const committed = name.endsWith(".gz") ? gunzipSync(readFileSync(path)) : readFileSync(path);
-    if (!committed.equals(plain)) fail(`crates/console/pages/${name} is out of date: run npm run build`);
+    if (!committed.equals(plain)) fail(`services/console/pages/${name} is out of date: run npm run build`);
   } else {
     writeFileSync(path, stored);
   }

@@ -9,7 +9,7 @@ export const launch = (...flags) => chromium.launch({ executablePath: CHROMIUM, 
 
 function fromDisk(route) {
   const name = route.request().url().split("/").pop();
-  const body = gunzipSync(readFileSync(new URL(`../../crates/console/pages/${name}.gz`, import.meta.url)));
+  const body = gunzipSync(readFileSync(new URL(`../../services/console/pages/${name}.gz`, import.meta.url)));
   return route.fulfill({ body, contentType: name.endsWith(".js") ? "text/javascript" : "text/css" });
 }
 

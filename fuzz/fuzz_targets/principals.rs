@@ -5,17 +5,17 @@
 #![no_main]
 #![expect(dead_code, reason = "whole files are compiled in for a part of each")]
 
-#[path = "../../crates/identity/src/gssapi/cipher.rs"]
+#[path = "../../net/identity/src/gssapi/cipher.rs"]
 mod cipher;
-#[path = "../../crates/identity/src/gssapi/der.rs"]
+#[path = "../../net/identity/src/gssapi/der.rs"]
 mod der;
-#[path = "../../crates/identity/src/gssapi/messages.rs"]
+#[path = "../../net/identity/src/gssapi/messages.rs"]
 mod messages;
 #[path = "../../server/config/src/secured/principal.rs"]
 mod principal;
-#[path = "../../crates/identity/src/gssapi/rules.rs"]
+#[path = "../../net/identity/src/gssapi/rules.rs"]
 mod rules;
-#[path = "../../crates/identity/src/system.rs"]
+#[path = "../../net/identity/src/system.rs"]
 mod system;
 
 use libfuzzer_sys::fuzz_target;

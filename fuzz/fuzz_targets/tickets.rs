@@ -5,19 +5,19 @@
 #![no_main]
 #![expect(dead_code, reason = "whole files are compiled in for a part of each")]
 
-#[path = "../../crates/identity/src/gssapi/cipher.rs"]
+#[path = "../../net/identity/src/gssapi/cipher.rs"]
 mod cipher;
-#[path = "../../crates/identity/src/gssapi/der.rs"]
+#[path = "../../net/identity/src/gssapi/der.rs"]
 mod der;
-#[path = "../../crates/identity/src/gssapi/files.rs"]
+#[path = "../../net/identity/src/gssapi/files.rs"]
 mod files;
 #[path = "../memory_file.rs"]
 mod memory_file;
-#[path = "../../crates/identity/src/gssapi/messages.rs"]
+#[path = "../../net/identity/src/gssapi/messages.rs"]
 mod messages;
-#[path = "../../crates/identity/src/system.rs"]
+#[path = "../../net/identity/src/system.rs"]
 mod system;
-#[path = "../../crates/identity/src/gssapi/token.rs"]
+#[path = "../../net/identity/src/gssapi/token.rs"]
 mod token;
 
 use std::path::Path;

@@ -6,15 +6,15 @@
 #![no_main]
 #![expect(dead_code, reason = "whole files are compiled in for a part of each")]
 
-#[path = "../../crates/identity/src/fresh.rs"]
+#[path = "../../net/identity/src/fresh.rs"]
 mod fresh;
-#[path = "../../crates/identity/src/oauthbearer/jwks.rs"]
+#[path = "../../net/identity/src/oauthbearer/jwks.rs"]
 mod jwks;
-#[path = "../../crates/identity/src/oauthbearer/jwt.rs"]
+#[path = "../../net/identity/src/oauthbearer/jwt.rs"]
 mod jwt;
 #[path = "../memory_file.rs"]
 mod memory_file;
-#[path = "../../crates/identity/src/settings.rs"]
+#[path = "../../net/identity/src/settings.rs"]
 mod settings;
 
 use std::sync::LazyLock;

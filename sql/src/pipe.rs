@@ -1,6 +1,6 @@
 //! What is said between the engine and who started it: lines of JSON, a question and then its answer.
 //!
-//! The other end is `crates/console/src/sql`.
+//! The other end is `services/console/src/sql`.
 
 use std::fmt;
 use std::io::{BufRead, Write};

@@ -88,9 +88,17 @@ impl Drop for BuildAhead {
 /// use those that are for tests.
 pub(crate) fn check_features() -> Result<()> {
     let is_shipped = |it: &&Source| {
-        ["core/", "server/", "tools/", "crates/"]
-            .iter()
-            .any(|top| it.path.starts_with(top))
+        [
+            "core/",
+            "net/",
+            "server/",
+            "crates/",
+            "services/",
+            "tools/",
+            "testing/",
+        ]
+        .iter()
+        .any(|top| it.path.starts_with(top))
     };
     for source in Source::read_tree(&root())?.iter().filter(is_shipped) {
         if let Some(name) = FOR_TESTS.iter().find(|name| source.mentions(name)) {

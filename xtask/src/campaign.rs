@@ -124,7 +124,7 @@ fn judge(built: &Path) -> Command {
 pub(crate) fn counts(arguments: &[String]) -> Result<()> {
     run(judge(&build::as_tested()?)
         .args(["counts", "--baseline"])
-        .arg(root().join("crates/conformance/counts.tsv"))
+        .arg(root().join("testing/conformance/counts.tsv"))
         .arg("--counted")
         .arg(build::counted()?)
         .args(arguments))

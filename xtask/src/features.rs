@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 use std::fs;
 
 /// Where the table, the skips and the scores of Apache Kafka lie.
-const PEERS: &str = "crates/conformance/peers";
+const PEERS: &str = "testing/conformance/peers";
 /// As `cargo xtask conformance --on` calls them; the last is `own` with `--zookeeper`.
 const SETTINGS: [&str; 6] = ["one", "one-tls", "three", "three-tls", "own", "own-zookeeper"];
 /// The suites that have the last two settings, and no other.
@@ -20,7 +20,7 @@ const WITH_OWN_NODES: [&str; 3] = ["go-sarama", "kafka-cluster-tests", "verifiab
 
 const OPENING: &str = "# Features
 
-Written by `cargo xtask features` from `crates/conformance/peers/features.tsv` and `campaigns/suites.tsv`; do not edit.
+Written by `cargo xtask features` from `testing/conformance/peers/features.tsv` and `campaigns/suites.tsv`; do not edit.
 
 What Apache Kafka 4.4.0 does, what Gracchus does, and the tests that show it. Foreign tests are those of other people's \
 clients and of Apache Kafka, and checks written here that drive those clients. `cargo xtask conformance --on SETTING` runs them:
@@ -32,7 +32,7 @@ asks for no other number.
 - `own-zookeeper` (`--on own --zookeeper`): the same, with three servers of ZooKeeper in the place of the quorum.
 
 \"7 of 9\" says that 9 of the tests pass on Apache Kafka and 7 of those here. Apache Kafka was scored in one layout for each \
-test, without TLS, and for some suites in version 4.3.1; its scores are in `crates/conformance/peers/expected`. Some of its own \
+test, without TLS, and for some suites in version 4.3.1; its scores are in `testing/conformance/peers/expected`. Some of its own \
 tests were not scored on it: they are taken to pass, and marked so there. A test that it fails, or passes only now and then, is \
 not run here, and one that skips itself there is not counted. Tests that are [left out](#left-out) have a reason. Our own \
 tests run with every `cargo xtask verify`, which fails if one of them does; a campaign's ledger says what it found at which \

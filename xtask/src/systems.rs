@@ -29,7 +29,7 @@ pub(crate) fn systems(arguments: &[String]) -> Result<()> {
 }
 
 fn directory() -> PathBuf {
-    root().join("crates/conformance/peers/systems")
+    root().join("testing/conformance/peers/systems")
 }
 
 /// The command line of each run.

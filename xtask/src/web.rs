@@ -123,7 +123,7 @@ impl Drop for Dev {
 }
 
 fn peer(path: &str) -> Command {
-    Command::new(root().join("crates/conformance/peers").join(path))
+    Command::new(root().join("testing/conformance/peers").join(path))
 }
 
 /// Karapace's tests, which get the arguments, and Confluent's serializers. Each has its row, whatever the others found.

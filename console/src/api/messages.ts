@@ -1,4 +1,4 @@
-// Written by a test of crates/console/src/messages/types.rs, when UPDATE=1.
+// Written by a test of services/console/src/messages/types.rs, when UPDATE=1.
 
 export type Format = "auto" | "avro" | "protobuf" | "json_schema" | "json" | "text" | "raw_protobuf" | "integer" | "hex";
 

@@ -1,4 +1,4 @@
-// The routes of crates/console/src/api with their types. A test there asks for each of them.
+// The routes of services/console/src/api with their types. A test there asks for each of them.
 //
 // Names stand in the query, never in the path: a group may be called `a/../b`. A refusal is `{error_code, message}`.
 // `/api/registry/...` is the schema registry's own API, for GET alone (and the POSTs that change nothing: look-up and

@@ -77,7 +77,9 @@ mod tests {
     #[test]
     fn every_crate_of_the_server_is_shown_as_the_broker() {
         let server = concat!(env!("CARGO_MANIFEST_DIR"), "/../../server");
-        for entry in std::fs::read_dir(server).unwrap().map(Result::unwrap) {
+        let entries = std::fs::read_dir(server).unwrap().map(Result::unwrap);
+        // That one has always logged under its own name.
+        for entry in entries.filter(|entry| entry.file_name() != "zookeeper") {
             let target = format!("broker_{}::a::b", entry.file_name().display());
             assert_eq!(logger_name(&target).as_deref(), Some("broker::a::b"), "{target}");
         }

@@ -22,8 +22,8 @@ pub(super) fn metrics(sources: &[Source]) -> Names {
 /// The configuration keys that libraries look up by name.
 pub(super) fn keys(sources: &[Source]) -> Names {
     let places = [
-        ("security", "crates/transport/src/"),
-        ("security", "crates/identity/src/"),
+        ("security", "net/transport/src/"),
+        ("security", "net/identity/src/"),
         ("streams", "crates/streams/src/config"),
         ("schemas", "crates/schemas/src/config"),
     ];

@@ -78,16 +78,16 @@ fn candidates(sources: &[Source]) -> BTreeSet<(&str, String)> {
     };
     let mut all = BTreeSet::new();
     all.extend(paths("crates/broker/src/probes").map(|path| (PROBES, path)));
-    all.extend(paths("crates/console/src/").map(|path| (WEB, path)));
-    all.extend(paths("crates/web/src/session").map(|path| (WEB, path)));
+    all.extend(paths("services/console/src/").map(|path| (WEB, path)));
+    all.extend(paths("services/web/src/session").map(|path| (WEB, path)));
     // The REST proxy mounts its tables under prefixes.
-    for prefix in paths("crates/rest/src/lib.rs").chain([String::new()]) {
-        all.extend(paths("crates/rest/src/").map(|path| (WEB, format!("{prefix}{path}"))));
+    for prefix in paths("services/rest/src/lib.rs").chain([String::new()]) {
+        all.extend(paths("services/rest/src/").map(|path| (WEB, format!("{prefix}{path}"))));
         all.extend((!prefix.is_empty()).then_some((WEB, prefix)));
     }
     for source in sources
         .iter()
-        .filter(|it| it.path == "crates/registry/src/api/mod.rs")
+        .filter(|it| it.path == "services/registry/src/api/mod.rs")
     {
         all.extend(slice_patterns(&source.text).into_iter().map(|path| (WEB, path)));
     }

@@ -15,8 +15,8 @@ const ROOMS: &[(&str, &[&str])] = &[
     ),
     ("coordinator", &["core/coordinator/", "core/share/"]),
     ("balancer", &["core/balancer/"]),
-    ("broker", &["server/", "crates/broker/", "crates/transport/"]),
-    ("identity", &["crates/identity/"]),
+    ("broker", &["server/", "crates/broker/", "net/transport/"]),
+    ("identity", &["net/identity/"]),
     (
         "client",
         &[
@@ -31,17 +31,14 @@ const ROOMS: &[(&str, &[&str])] = &[
     (
         "http",
         &[
-            "crates/web/",
-            "crates/registry/",
-            "crates/rest/",
-            "crates/console/",
+            "services/web/",
+            "services/registry/",
+            "services/rest/",
+            "services/console/",
             "sql/",
         ],
     ),
-    (
-        "proof",
-        &["core/sim/", "crates/conformance/", "crates/counted/", "xtask/"],
-    ),
+    ("proof", &["testing/", "xtask/"]),
     ("bench", &["bench/"]),
     ("the whole house", &[""]),
 ];

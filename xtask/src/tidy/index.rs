@@ -7,8 +7,21 @@ use std::path::{Path, PathBuf};
 
 /// A word in backticks that starts like this is a path from the root.
 const SHELVES: &[&str] = &[
-    "core/", "server/", "tools/", "crates/", "xtask/", "docs/", "bench/", "fuzz/", "models/", "sql/",
-    "console/", ".ci/",
+    "core/",
+    "net/",
+    "server/",
+    "crates/",
+    "services/",
+    "tools/",
+    "testing/",
+    "xtask/",
+    "docs/",
+    "bench/",
+    "fuzz/",
+    "models/",
+    "sql/",
+    "console/",
+    ".ci/",
 ];
 
 /// Paths in the Markdown pages that lead nowhere.

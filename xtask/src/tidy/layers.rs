@@ -287,7 +287,7 @@ fn package(root: &Path, json: &Value) -> Package {
     let folder = folder.strip_prefix(root).unwrap_or(folder).to_string_lossy();
     Package {
         name: text(&json["name"]).trim_start_matches(PREFIX).to_owned(),
-        is_core: folder.starts_with("core/"),
+        is_core: folder.starts_with("core/") || folder == "testing/sim",
         folder: folder.into_owned(),
         dependencies: dependencies.iter().map(|it| text(&it["name"])).collect(),
         test_dependencies: of_tests.iter().map(|it| text(&it["name"])).collect(),

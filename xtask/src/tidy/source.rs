@@ -36,7 +36,8 @@ impl Source {
     pub(crate) fn read_tree(root: &Path) -> Result<Vec<Source>> {
         let mut sources = Vec::new();
         for shelf in [
-            "core", "server", "tools", "crates", "xtask", "bench", "fuzz", "sql",
+            "core", "net", "server", "crates", "services", "tools", "testing", "xtask", "bench", "fuzz",
+            "sql",
         ] {
             collect(root, &root.join(shelf), &mut sources)?;
         }

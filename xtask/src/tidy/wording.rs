@@ -41,15 +41,7 @@ const PRIVATE_WORDS: &[(&str, &str)] = &[
 ];
 
 /// Code that only contributors run.
-const INTERNAL: &[&str] = &[
-    "bench/",
-    "core/sim/",
-    "core/wire-derive/",
-    "crates/conformance/",
-    "crates/counted/",
-    "crates/testkit/",
-    "xtask/",
-];
+const INTERNAL: &[&str] = &["bench/", "core/wire-derive/", "testing/", "xtask/"];
 
 /// Files that users read whole, or whose strings and markup they read. The reference in `docs` has every
 /// help page, and the description of every configuration key.
@@ -179,7 +171,7 @@ mod tests {
         let paths = [
             "crates/broker/src/a.rs",
             "crates/broker/tests/a.rs",
-            "core/sim/src/a.rs",
+            "testing/sim/src/a.rs",
         ];
         let complaints = check(root.path(), &paths.map(|path| Source::new(path, code))).unwrap();
         let found: Vec<_> = complaints

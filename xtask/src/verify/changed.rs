@@ -106,12 +106,12 @@ mod tests {
         let all = [
             package("core/wire", &[], &[]),
             package("crates/broker", &["wire"], &["testkit"]),
-            package("crates/testkit", &[], &[]),
+            package("testing/testkit", &[], &[]),
             package("crates/cli", &["broker"], &[]),
         ];
         let by = |path: &str| packages(&all, &[path.to_owned()]);
         assert_eq!(by("core/wire/src/lib.rs"), ["wire"]);
-        assert_eq!(by("crates/testkit/src/lib.rs"), ["broker", "testkit"]);
+        assert_eq!(by("testing/testkit/src/lib.rs"), ["broker", "testkit"]);
         assert!(by("core/wiretap/src/lib.rs").is_empty());
         assert_eq!(by("core/wire-derive/src/lib.rs"), ["wire"]);
         assert_eq!(by("tests/golden/data.tar.gz"), ["broker", "cli"]);

@@ -52,9 +52,12 @@ const ALL: &[&str] = &[""];
 /// The workspace's code, with the fixtures and files that it includes, and the settings of its tools.
 const RUST: &[&str] = &[
     "core/",
+    "net/",
     "server/",
-    "tools/",
     "crates/",
+    "services/",
+    "tools/",
+    "testing/",
     "tests/",
     "deploy/",
     "console/src/api/",
@@ -73,14 +76,24 @@ pub(super) const STEPS: &[Step] = &[
     step(
         "deny",
         20,
-        &["Cargo.", "deny.toml", "core/", "server/", "tools/", "crates/"],
+        &[
+            "Cargo.",
+            "deny.toml",
+            "core/",
+            "net/",
+            "server/",
+            "crates/",
+            "services/",
+            "tools/",
+            "testing/",
+        ],
         deny,
     )
     .needs(&[tools::DENY]),
     step(
         "typescript",
         40,
-        &["console/", "crates/console/pages/"],
+        &["console/", "services/console/pages/"],
         web::check_sources,
     )
     .needs(&[tools::NPM]),

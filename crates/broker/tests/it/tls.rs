@@ -23,7 +23,10 @@ const LISTENERS: (&str, &str) = (
 const KEYSTORE: &str = "listener.name.ssl.ssl.keystore.location";
 
 fn store(name: &str) -> String {
-    format!("{}/../transport/tests/stores/{name}", env!("CARGO_MANIFEST_DIR"))
+    format!(
+        "{}/../../net/transport/tests/stores/{name}",
+        env!("CARGO_MANIFEST_DIR")
+    )
 }
 
 /// A key and its certificate in one text.

@@ -11,7 +11,7 @@ use tempfile::TempDir;
 
 use crate::gracchus::{BINARY, Done, free_port, run_connected};
 
-const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../transport/tests/stores");
+const STORES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../net/transport/tests/stores");
 const ID: &str = "AAECAwQFBgcICQoLDA0ODw";
 
 pub(crate) const APACHE: &str = "

@@ -130,7 +130,7 @@ fn the_descriptor_of_a_text_is_the_same_schema_once_both_are_normalized() {
 
 #[test]
 fn the_descriptor_that_python_sends_is_the_text_that_java_sends() {
-    let vectors = include_str!("../../../../schemas/tests/it/vectors/confluent.json");
+    let vectors = include_str!("../../../../../crates/schemas/tests/it/vectors/confluent.json");
     let vectors: serde_json::Value = serde_json::from_str(vectors).unwrap();
     let sent = |step: usize| {
         vectors["bill"]["writing"][step]["body"]["schema"]

@@ -20,7 +20,7 @@ macro_rules! exchanged {
         fn typescript() -> String {
             let config = ts_rs::Config::new().with_large_int("number");
             let declarations = [$(<$name as ts_rs::TS>::decl(&config)),*].map(|it| format!("\nexport {it}\n"));
-            let head = "// Written by a test of crates/console/src/messages/types.rs, when UPDATE=1.\n";
+            let head = "// Written by a test of services/console/src/messages/types.rs, when UPDATE=1.\n";
             head.to_owned() + &declarations.concat()
         }
     };

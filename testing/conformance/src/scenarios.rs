@@ -40,7 +40,7 @@ pub(crate) struct Options {
 }
 
 /// What the scenarios expect of a cluster, and time-outs short enough for many kills.
-const SETTINGS: &str = include_str!("../../client/tests/scenarios/server.properties");
+const SETTINGS: &str = include_str!("../../../crates/client/tests/scenarios/server.properties");
 /// The tests mostly wait: the more of them run, the more a kill hits.
 const SIDE_BY_SIDE: &str = "12";
 

@@ -26,7 +26,7 @@ All brokers ran the same rows on one machine, in turns and in rotating order. Ea
 
 `ceiling` is a minimal broker that only checks the CRC32C, writes and sends (`bench/ceiling`). `ceiling-durable` also syncs, by group commit, before each acks=all acknowledgement. They are the upper bounds for `gracchus-pagecache` (`log.durability=pagecache`) and `gracchus-durable` (the default, `log.durability=fsync`). With acks=1, both durable brokers acknowledge before the sync. `kafka` does not sync before it acknowledges; `kafka-flush` does.
 
-Each goal has a required bound (must) and a target (goal), defined in `crates/conformance/src/bench/goals.rs`. They are the same on every machine, so the ceiling itself may miss one. \"Wire\" bytes are those sent over the network, compressed or not. The \"seed\" rows use one partition, 16 KiB batches and no linger.
+Each goal has a required bound (must) and a target (goal), defined in `testing/conformance/src/bench/goals.rs`. They are the same on every machine, so the ceiling itself may miss one. \"Wire\" bytes are those sent over the network, compressed or not. The \"seed\" rows use one partition, 16 KiB batches and no linger.
 ";
 
 const AGAIN: &str = "## To measure again
