@@ -36,7 +36,7 @@ pub(crate) fn message(input: &DeriveInput) -> Result<TokenStream> {
             let response = format_ident!("{stem}Response");
             quote! {
                 impl crate::message::Request for #ident {
-                    const API_KEY: crate::api::ApiKey = crate::api::ApiKey::#api;
+                    const API_KEY: crate::api_key::ApiKey = crate::api_key::ApiKey::#api;
                     type Response = #response;
                 }
             }

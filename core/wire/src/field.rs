@@ -7,6 +7,7 @@ use bytestring::ByteString;
 use model::Uuid;
 
 use crate::error::{DecodeError, DecodeReason, EncodeError};
+pub use crate::form::Form;
 use crate::reader::Reader;
 use crate::segment::Records;
 use crate::value::Value;
@@ -14,15 +15,6 @@ use crate::writer::Writer;
 
 /// The memory an array takes before its first element is read, in bytes: more comes as elements do.
 const FIRST_ALLOCATION: usize = 64 << 10;
-
-/// What decides the form of a field: the version, and whether lengths are compact and structs end with tagged fields.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Form {
-    /// The version of the message.
-    pub version: i16,
-    /// Whether this version is a flexible one (KIP-482).
-    pub flexible: bool,
-}
 
 /// A type that a field of a message can have.
 pub trait Field: Sized {

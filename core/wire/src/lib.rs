@@ -4,8 +4,10 @@
 //! Nothing here does I/O, and no input may panic or size an allocation by a count it carries.
 
 pub mod api;
+mod api_key;
 mod error;
 pub mod field;
+mod form;
 pub mod header;
 pub mod internal;
 mod message;

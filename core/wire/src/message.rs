@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 
-use crate::api::ApiKey;
+use crate::api_key::ApiKey;
 use crate::error::{DecodeError, DecodeReason, EncodeError};
-use crate::field::{Field, Form};
+use crate::field::Field;
+use crate::form::Form;
 use crate::reader::Reader;
 use crate::value::Value;
 use crate::writer::Writer;

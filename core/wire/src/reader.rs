@@ -7,7 +7,7 @@ use bytes::Bytes;
 use bytestring::ByteString;
 
 use crate::error::{DecodeError, DecodeReason};
-use crate::field::Form;
+use crate::form::Form;
 
 /// The memory that the elements of one frame may take unless the caller says otherwise, in bytes: some 500,000
 /// partitions of a Fetch request. Strings and payloads are slices of the frame and do not count.

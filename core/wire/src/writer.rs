@@ -5,7 +5,7 @@
 use bytes::Bytes;
 
 use crate::error::EncodeError;
-use crate::field::Form;
+use crate::form::Form;
 use crate::segment::{Records, Segment};
 
 /// From this size on a payload is not copied but becomes a segment, in bytes.
@@ -191,7 +191,8 @@ mod tests {
 
     use super::{SEGMENT_MIN, Writer};
     use crate::error::EncodeError;
-    use crate::field::{Field as _, Form};
+    use crate::field::Field as _;
+    use crate::form::Form;
     use crate::message::Message as _;
     use crate::messages::fetch::{FetchResponse, FetchableTopicResponse, NodeEndpoint, PartitionData};
     use crate::segment::{FileRange, FileSource, Records, Segment};

@@ -2,8 +2,8 @@
 
 use wire_derive::{Fields, Message};
 
+use super::streams_group_topology_description_update::TopologyDescription;
 use crate::Str;
-use crate::messages::streams_group_topology_description_update::TopologyDescription;
 
 pub use super::streams_group_heartbeat::{Endpoint, KeyValue, TaskIds, TaskOffset, TopicInfo};
 
