@@ -10,7 +10,6 @@ use model::{LeaderEpoch, Offset};
 
 use crate::checkpoint::{CheckpointError, parse_lines, render_lines};
 use crate::disk::{Disk, DiskFile};
-use crate::log::EpochEnd;
 
 pub(crate) const EPOCH_FILE: &str = "leader-epoch-checkpoint";
 
@@ -179,6 +178,15 @@ impl LeaderEpochs {
     pub(crate) fn entries(&self) -> &[EpochStart] {
         &self.entries
     }
+}
+
+/// The end of an epoch, for OffsetForLeaderEpoch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct EpochEnd {
+    /// The largest epoch that is not above the one asked for.
+    pub leader_epoch: LeaderEpoch,
+    /// The offset after its last record.
+    pub end_offset: Offset,
 }
 
 #[cfg(test)]

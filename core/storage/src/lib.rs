@@ -4,14 +4,17 @@ mod checkpoint;
 mod cleaner;
 mod disk;
 mod epochs;
+mod error;
 mod journal;
 mod locks;
 mod log;
 mod log_dir;
 mod offline;
+mod partition_metadata;
 mod producers;
 mod scrub;
 mod segment;
+mod shutdown;
 
 pub use checkpoint::{CheckpointError, OffsetMap, parse_offsets, render_offsets};
 pub use cleaner::{CleanError, CleanProgress, Cleaned, CleanerLimits, Cleaning, Dirt};
@@ -21,6 +24,7 @@ pub use journal::{
     InRound, Journal, JournalContent, JournalEntry, JournalHead, JournalKey, JournalKind, JournalReader,
     JournalRows, Replayed, Round, Takes, has_journal, is_journal,
 };
+pub use log::SealedSegment;
 pub use log::{
     AbortedTransaction, ActiveProducer, AnnouncedCut, AppendError, Appended, BatchOutline, COUNTED_EARLY,
     CleanupPolicy, ClosingLog, CompressedCheck, CopyStep, CutTicket, DeletedSegments, EpochEnd, FirstBatch,
@@ -31,14 +35,13 @@ pub use log::{
 };
 pub use log_dir::{
     Arrival, Assigned, Checkpoints, DirLives, FolderKind, FoundFuture, FutureFate, LastShutdown, LogDir,
-    MetaProperties, MetaPropertiesError, PartitionFolder, PartitionMetadata, Switch, can_have_future,
-    is_left_in_order, settle_moves,
+    MetaProperties, MetaPropertiesError, PartitionFolder, Switch, can_have_future, is_left_in_order,
+    settle_moves,
 };
 pub use offline::{
     SegmentFault, SegmentReader, StoredEntry, base_offset_of, decode_offset_index, decode_time_index,
 };
+pub use partition_metadata::PartitionMetadata;
 pub use producers::{ProducedBatch, ProducerSnapshotEntry, SnapshotError, decode_snapshot};
-pub use scrub::{
-    Check, Filling, Findings, Hole, Likeness, Repair, RepairError, RepairProgress, SealedSegment, Unfit,
-};
+pub use scrub::{Check, Filling, Findings, Hole, Likeness, Repair, RepairError, RepairProgress, Unfit};
 pub use segment::{OffsetEntry, TimeEntry, TransactionIndexError, decode_transactions};

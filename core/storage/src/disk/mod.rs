@@ -6,6 +6,7 @@
 
 #[cfg(test)]
 mod contract;
+mod create_dir;
 mod random;
 mod real;
 mod revocable;
@@ -21,6 +22,7 @@ use std::sync::Arc;
 
 use wire::FileSource;
 
+pub(crate) use create_dir::create_dir_durably;
 pub use random::Random;
 pub use real::RealDisk;
 pub(crate) use revocable::{RevocableDisk, out_of_use};

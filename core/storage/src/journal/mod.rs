@@ -37,6 +37,7 @@
 mod entry;
 mod mark;
 mod replay;
+mod tail;
 #[cfg(test)]
 mod tests;
 
@@ -48,7 +49,6 @@ use std::sync::Arc;
 use model::Offset;
 
 use crate::disk::{Disk, DiskFile};
-use crate::log::Tail;
 use entry::PAGE;
 pub use entry::{InRound, JournalHead, JournalKey, JournalKind};
 use mark::{CLOSED, Mark, NOTE};
@@ -56,6 +56,8 @@ pub(crate) use replay::aside;
 pub use replay::{
     JournalContent, JournalEntry, JournalReader, JournalRows, Replayed, has_journal, is_journal,
 };
+pub use tail::{Piece, Tail};
+pub(crate) use tail::{Place, Reach};
 
 /// The names of the two files. With a number at the end they would be those of partitions' folders.
 const NAMES: [&str; 2] = ["gracchus-journal-a", "gracchus-journal-b"];

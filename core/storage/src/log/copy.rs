@@ -10,14 +10,13 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
-use model::{Offset, Uuid};
+use model::Offset;
 
 use super::aside::ProducersTaken;
 use super::cleaned::Gate;
 use super::{Log, LogReader, WriteState};
 use crate::disk::{Disk, DiskFile};
 use crate::epochs::EPOCH_FILE;
-use crate::log_dir::{LogDir, PartitionFolder};
 use crate::producers::encode_snapshot;
 use crate::segment::{Extent, FileKind, Segment, SegmentFiles, encode_transactions, parse_name};
 
@@ -92,17 +91,16 @@ pub struct WholeCopy {
 }
 
 impl LogCopy {
-    /// Begins in a future folder, whatever that has: nobody knows what became of the log since it was written.
-    pub fn begin(target: &LogDir, future: &PartitionFolder, topic_id: Uuid) -> Result<LogCopy, MoveError> {
-        target.clear_future(future, topic_id).map_err(Target)?;
-        Ok(LogCopy {
-            disk: Arc::clone(target.disk()),
-            folder: Arc::from(future.path.as_path()),
-            live: target.partition_path(&future.topic_partition),
+    /// Starts a copy in the empty directory `folder`, which is renamed to `live` when the move completes.
+    pub(crate) fn new(disk: Arc<dyn Disk>, folder: &Path, live: PathBuf) -> LogCopy {
+        LogCopy {
+            disk,
+            folder: Arc::from(folder),
+            live,
             segments: BTreeMap::new(),
             others: BTreeMap::new(),
             cuts: 0,
-        })
+        }
     }
 
     /// The bytes of batches that it has.

@@ -8,7 +8,6 @@
 //! the removal of files by the second.
 
 use std::io;
-use std::ops::Range;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
@@ -18,6 +17,7 @@ use super::Log;
 use super::aside::{Aside, ProducersTaken, WrittenChange, supersede};
 use super::resume::{PointTaken, ResumePoints};
 use crate::disk::{Disk, DiskFile};
+use crate::journal::{Piece, Place, Reach, Tail};
 
 /// Files that hold what is not durable yet. Synced without any lock held, then given back to [`Log::mark_synced`].
 #[derive(Clone, Debug)]
@@ -31,51 +31,6 @@ pub struct Unsynced {
     tail: Option<Tail>,
     /// The last change that is covered.
     change: u64,
-}
-
-/// What a log has beyond its durable end, byte for byte. Only from this can a journal bring it back: where a log does not
-/// know its tail, after it was cut, its files have to be synced.
-#[derive(Clone, Debug)]
-pub struct Tail {
-    /// What is durable already, in the files or in a journal.
-    from: Offset,
-    pieces: Vec<Piece>,
-    reach: Reach,
-}
-
-/// How far a log is durable once something is.
-#[derive(Clone, Copy, Debug)]
-struct Reach {
-    upto: Offset,
-    end: Place,
-    generation: u64,
-}
-
-/// A segment, by its base offset, and a position in its file.
-pub(super) type Place = (Offset, u64);
-
-/// A range of a segment's file.
-#[derive(Clone, Debug)]
-pub struct Piece {
-    pub(crate) file: Arc<dyn DiskFile>,
-    pub(crate) range: Range<u64>,
-}
-
-impl Piece {
-    /// The same in parts of so many bytes at most.
-    pub fn parts(self, bytes: usize) -> impl Iterator<Item = Piece> {
-        let Piece { file, range } = self;
-        let end = range.end;
-        range.step_by(bytes).map(move |start| Piece {
-            file: Arc::clone(&file),
-            range: start..end.min(start + bytes as u64),
-        })
-    }
-
-    /// Has the disk write it; see [`DiskFile::write_back`].
-    pub fn write_back(&self) -> io::Result<()> {
-        self.file.write_back(self.range.clone())
-    }
 }
 
 impl Unsynced {
@@ -113,22 +68,6 @@ impl Unsynced {
     /// The number of files.
     pub fn file_count(&self) -> usize {
         self.files.len()
-    }
-}
-
-impl Tail {
-    /// How many bytes it has; none when all is durable somewhere.
-    pub fn bytes(&self) -> u64 {
-        let bytes = |piece: &Piece| piece.range.end.saturating_sub(piece.range.start);
-        self.pieces.iter().map(bytes).sum()
-    }
-
-    pub(crate) fn from(&self) -> Offset {
-        self.from
-    }
-
-    pub(crate) fn pieces(&self) -> &[Piece] {
-        &self.pieces
     }
 }
 

@@ -11,7 +11,6 @@ mod config;
 mod copy;
 mod cut;
 mod durability;
-mod error;
 mod journal;
 mod mirrored;
 mod open;
@@ -22,6 +21,7 @@ mod replay;
 mod resume;
 mod retention;
 mod scrubbed;
+mod sealed;
 mod truncate;
 mod validate;
 
@@ -36,8 +36,13 @@ use std::sync::Arc;
 use model::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition, Uuid};
 
 use crate::disk::Disk;
+pub use crate::epochs::EpochEnd;
+pub use crate::error::{AppendError, OpenError, ReadError, RecordFault, full_disk_remedy};
+pub use crate::journal::{Piece, Tail};
 use crate::producers::Producers;
+pub use crate::producers::{AbortedTransaction, ActiveProducer, OpenTransaction};
 use crate::segment::Segment;
+pub use crate::shutdown::Shutdown;
 pub use append::{Appended, JudgedBatches, Origin};
 use cleaned::Gate;
 pub use cleaned::LogToClean;
@@ -46,69 +51,15 @@ pub use config::{CleanupPolicy, CompressedCheck, LogConfig, PlantedBugs};
 pub use copy::{COUNTED_EARLY, CopyStep, LogCopy, LogToCopy, MoveError, WholeCopy};
 pub use cut::{AnnouncedCut, CutTicket};
 use durability::Durability;
-pub use durability::{Piece, Tail, Unsynced};
-pub use error::{AppendError, OpenError, ReadError, RecordFault, full_disk_remedy};
-pub use open::{Known, LogCheckpoint, LogPlace, RecoveryReport, Shutdown};
+pub use durability::Unsynced;
+pub use open::{Known, LogCheckpoint, LogPlace, RecoveryReport};
 pub use outline::{BatchOutline, LogOutline};
 pub use reader::{FirstBatch, LogReader, Read, TimestampOffset};
 pub use resume::StagedResumePoint;
 pub use retention::DeletedSegments;
 use retention::Retired;
+pub use sealed::SealedSegment;
 use truncate::Unfinished;
-
-/// A transaction whose records are not to be shown to who reads committed ones.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AbortedTransaction {
-    /// The producer.
-    pub producer_id: ProducerId,
-    /// The first offset of the transaction.
-    pub first_offset: Offset,
-    /// The offset of the marker that aborted it.
-    pub last_offset: Offset,
-    /// The last stable offset once the marker was there.
-    pub last_stable_offset: Offset,
-}
-
-/// The end of an epoch, for OffsetForLeaderEpoch.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct EpochEnd {
-    /// The largest epoch that is not above the one asked for.
-    pub leader_epoch: LeaderEpoch,
-    /// The offset after its last record.
-    pub end_offset: Offset,
-}
-
-/// What a producer has done in the partition, for DescribeProducers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ActiveProducer {
-    /// The producer.
-    pub producer_id: ProducerId,
-    /// Its newest epoch.
-    pub producer_epoch: ProducerEpoch,
-    /// The sequence number of its last record; -1 when only a marker is known.
-    pub last_sequence: i32,
-    /// The time of its last batch.
-    pub last_timestamp: i64,
-    /// The epoch of the coordinator of its last marker; -1 without one.
-    pub coordinator_epoch: i32,
-    /// Where its open transaction begins.
-    pub current_transaction_first_offset: Option<Offset>,
-}
-
-/// A transaction that has records in a log, and no marker. Any further batch of its producer makes this another.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OpenTransaction {
-    /// The producer.
-    pub producer_id: ProducerId,
-    /// Its newest epoch.
-    pub producer_epoch: ProducerEpoch,
-    /// The epoch of the coordinator of its last marker; -1 without one.
-    pub coordinator_epoch: i32,
-    /// Its first record.
-    pub first_offset: Offset,
-    /// Its last one so far.
-    pub last_offset: Offset,
-}
 
 /// The log of one partition; see the module.
 #[derive(Debug)]

@@ -9,11 +9,11 @@ use model::{Offset, TopicPartition, Uuid};
 use super::cleaned::Gate;
 use super::durability::Durability;
 use super::recovery::Opening;
-use super::{Log, LogConfig, LogReader, OpenError, WriteState};
-use crate::disk::Disk;
+use super::{Log, LogConfig, LogReader, OpenError, Shutdown, WriteState};
+use crate::disk::{Disk, create_dir_durably};
 use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::journal::JournalRows;
-use crate::log_dir::{PartitionMetadata, create_dir_durably};
+use crate::partition_metadata::PartitionMetadata;
 use crate::producers::Producers;
 use crate::segment::Segment;
 
@@ -51,15 +51,6 @@ pub struct Known<'a> {
     pub committed: Offset,
     /// Up to this size a segment is recovered whole though it has a resume point: that finds damage too.
     pub whole_bytes: u64,
-}
-
-/// How a log directory was left.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Shutdown {
-    /// All is durable, and closed in order.
-    Clean,
-    /// The end is to be found by reading.
-    Unclean,
 }
 
 /// What opening a log had to repair.

@@ -13,10 +13,10 @@ use model::{LeaderEpoch, Offset, Uuid};
 
 use super::cleaned::Gate;
 use super::durability::Durability;
-use super::open::{LogCheckpoint, LogPlace, RecoveryReport, Shutdown};
+use super::open::{LogCheckpoint, LogPlace, RecoveryReport};
 use super::replay::{ProducersAt, Rebuild, Replay, drop_snapshots, drop_snapshots_above};
 use super::resume::{RESUME_FILE, decode_point};
-use super::{Log, LogConfig, LogReader, ReadError, WriteState};
+use super::{Log, LogConfig, LogReader, ReadError, Shutdown, WriteState};
 use crate::disk::{DiskFile, if_there};
 use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::producers::Producers;

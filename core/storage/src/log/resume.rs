@@ -14,8 +14,8 @@ use model::Offset;
 use wire::records::crc32c;
 
 use super::Log;
-use super::durability::Place;
 use crate::disk::{Disk, DiskFile, Shortage};
+use crate::journal::Place;
 use crate::producers::{Producers, decode_snapshot, encode_snapshot};
 use crate::segment::{Progress, ProgressTaken, Segment, put_part, take_part};
 

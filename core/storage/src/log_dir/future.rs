@@ -19,9 +19,10 @@ use std::path::{Path, PathBuf};
 use model::{TopicPartition, Uuid};
 
 use super::folder::{NAME_MAX, retired_name};
-use super::{FolderKind, LogDir, PartitionFolder, PartitionMetadata};
+use super::{FolderKind, LogDir, PartitionFolder};
 use crate::locks::locked;
-use crate::log::MoveError;
+use crate::log::{LogCopy, MoveError};
+use crate::partition_metadata::PartitionMetadata;
 use crate::segment::{FileKind, SegmentFiles, parse_name};
 
 /// In a copy of ours: empty until that is whole, and then the name that the source gets. Apache Kafka leaves it alone.
@@ -331,5 +332,14 @@ impl Survey<'_> {
             source.rename_as(&stray.path, FolderKind::Deleted)?;
         }
         Ok(())
+    }
+}
+
+impl LogCopy {
+    /// Starts a copy in a future replica's directory. Its content is discarded, because the log may have changed since.
+    pub fn begin(target: &LogDir, future: &PartitionFolder, topic_id: Uuid) -> Result<LogCopy, MoveError> {
+        target.clear_future(future, topic_id).map_err(MoveError::Target)?;
+        let live = target.partition_path(&future.topic_partition);
+        Ok(LogCopy::new(target.disk().clone(), &future.path, live))
     }
 }

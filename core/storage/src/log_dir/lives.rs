@@ -10,9 +10,8 @@ use std::io;
 use model::{BrokerEpoch, Uuid};
 
 use super::LogDir;
+use crate::shutdown::LIVES;
 
-/// Apache Kafka leaves the file alone.
-pub(crate) const LIVES: &str = "gracchus-broker-epoch";
 /// A line for each partition: the id of its topic, and its index.
 const LACKING: &str = "gracchus-lacking";
 

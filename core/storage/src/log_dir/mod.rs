@@ -10,7 +10,6 @@ mod future;
 mod links;
 mod lives;
 mod meta_properties;
-mod partition_metadata;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -20,7 +19,7 @@ use std::sync::{Arc, Mutex};
 
 use model::{BrokerEpoch, TopicPartition, Uuid};
 
-use crate::disk::{DirLock, Disk, RevocableDisk, out_of_use};
+use crate::disk::{DirLock, Disk, RevocableDisk, create_dir_durably, out_of_use};
 use crate::locks::locked;
 use crate::log::{OpenError, Shutdown};
 use checkpoints::CheckpointFiles;
@@ -28,10 +27,8 @@ pub use checkpoints::{Arrival, Checkpoints};
 pub use folder::{FolderKind, PartitionFolder};
 pub use future::{Assigned, FoundFuture, FutureFate, Switch, can_have_future, settle_moves};
 pub use lives::DirLives;
-pub(crate) use lives::LIVES;
 use meta_properties::META_PROPERTIES;
 pub use meta_properties::{MetaProperties, MetaPropertiesError};
-pub use partition_metadata::PartitionMetadata;
 
 /// Whoever uses the directory has it locked.
 const LOCK: &str = ".lock";
@@ -256,27 +253,6 @@ impl LogDir {
     pub fn sync_names(&self) -> io::Result<()> {
         self.disk.sync_dir(&self.path)
     }
-}
-
-/// Makes a folder and those above it, each durably.
-pub(crate) fn create_dir_durably(disk: &dyn Disk, path: &Path) -> io::Result<()> {
-    let mut missing: Vec<&Path> = path
-        .ancestors()
-        .take_while(|dir| !disk.exists(dir).unwrap_or(false))
-        .collect();
-    if missing.is_empty() {
-        // Made by a process that may have been killed before it synced the name.
-        missing.push(path);
-    }
-    disk.create_dir_all(path)?;
-    for dir in missing.into_iter().rev() {
-        match dir.parent() {
-            Some(parent) if parent.as_os_str().is_empty() => disk.sync_dir(Path::new("."))?,
-            Some(parent) => disk.sync_dir(parent)?,
-            None => {}
-        }
-    }
-    Ok(())
 }
 
 /// The broker epoch in a marker. Brokers before 3.7 wrote an empty file; what cannot be read names no epoch.

@@ -8,6 +8,7 @@ use model::{BrokerEpoch, BrokerId, Offset, TopicPartition, Uuid};
 use super::*;
 use crate::checkpoint::OffsetMap;
 use crate::disk::SimDisk;
+use crate::partition_metadata::PartitionMetadata;
 
 const DIR: &str = "/var/data/gracchus";
 

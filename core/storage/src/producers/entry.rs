@@ -3,7 +3,7 @@
 use model::{LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use wire::records::EndTransactionMarker;
 
-use crate::log::AppendError;
+use crate::error::AppendError;
 
 /// How many batches of a producer are remembered; clients have at most five in flight.
 pub(crate) const DEDUPE_WINDOW: usize = 5;

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use model::{Offset, ProducerEpoch, ProducerId, SharedMap};
 use wire::records::{Batch, BatchHeader, ControlRecordType, DecompressionLimit, EndTransactionMarker};
 
-use crate::log::{AbortedTransaction, ActiveProducer, AppendError, OpenTransaction};
+use crate::error::AppendError;
 pub use entry::ProducedBatch;
 pub(crate) use entry::{BatchKind, DEDUPE_WINDOW, EndedTransaction, Judge, ProducerBatch, ProducerEntry};
 pub(crate) use snapshot::encode_snapshot;
@@ -291,6 +291,51 @@ impl Producers {
         };
         self.entries.iter().map(active).collect()
     }
+}
+
+/// A transaction whose records are hidden from `read_committed` consumers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AbortedTransaction {
+    /// The producer.
+    pub producer_id: ProducerId,
+    /// The first offset of the transaction.
+    pub first_offset: Offset,
+    /// The offset of the marker that aborted it.
+    pub last_offset: Offset,
+    /// The last stable offset after the marker was appended.
+    pub last_stable_offset: Offset,
+}
+
+/// A producer's state in the partition, for DescribeProducers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ActiveProducer {
+    /// The producer.
+    pub producer_id: ProducerId,
+    /// Its newest epoch.
+    pub producer_epoch: ProducerEpoch,
+    /// The sequence number of its last record; -1 when only a marker is known.
+    pub last_sequence: i32,
+    /// The time of its last batch.
+    pub last_timestamp: i64,
+    /// The epoch of the coordinator of its last marker; -1 without one.
+    pub coordinator_epoch: i32,
+    /// Where its open transaction begins.
+    pub current_transaction_first_offset: Option<Offset>,
+}
+
+/// A transaction with records in the log but no marker. The value changes with every batch of its producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OpenTransaction {
+    /// The producer.
+    pub producer_id: ProducerId,
+    /// Its newest epoch.
+    pub producer_epoch: ProducerEpoch,
+    /// The epoch of the coordinator of its last marker; -1 without one.
+    pub coordinator_epoch: i32,
+    /// Its first offset.
+    pub first_offset: Offset,
+    /// Its last offset so far.
+    pub last_offset: Offset,
 }
 
 #[cfg(test)]

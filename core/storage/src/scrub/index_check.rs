@@ -6,8 +6,8 @@
 use std::io;
 use std::path::PathBuf;
 
-use super::SealedSegment;
 use super::window::Window;
+use crate::log::SealedSegment;
 use crate::segment::{
     FileKind, IndexEntry, Indexes, OffsetEntry, Placed, Scanned, TimeEntry, absolute, encode_transactions,
 };

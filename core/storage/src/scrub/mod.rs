@@ -17,77 +17,14 @@ mod window;
 
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use model::Offset;
 
-use crate::disk::Disk;
-use crate::epochs::LeaderEpochs;
-use crate::log::LogConfig;
-use crate::segment::{Indexes, Scanned, Segment};
+use crate::log::SealedSegment;
+use crate::segment::Indexes;
 pub use check::Check;
 pub use filling::{Filling, Likeness, Unfit};
 pub use repair::{Repair, RepairError, RepairProgress};
-
-/// A sealed segment whose records are all committed, with what its log knew when it was handed out. Or, only to be
-/// checked, what the active one had then: that does not change either.
-#[derive(Clone, Debug)]
-pub struct SealedSegment {
-    pub(crate) disk: Arc<dyn Disk>,
-    pub(crate) config: Arc<LogConfig>,
-    pub(crate) segment: Arc<Segment>,
-    pub(crate) previous: Option<Arc<Segment>>,
-    /// Where the next one begins.
-    pub(crate) end: Offset,
-    pub(crate) epochs: Arc<LeaderEpochs>,
-    /// How often the log had been cut.
-    pub(crate) cuts: u64,
-    /// Of the active segment: its size then.
-    pub(crate) active_bytes: Option<u64>,
-}
-
-impl SealedSegment {
-    /// The offsets that it is for.
-    pub fn offsets(&self) -> Range<Offset> {
-        self.segment.base_offset()..self.end
-    }
-
-    /// Its `.log` file.
-    pub fn path(&self) -> PathBuf {
-        self.segment.files().log()
-    }
-
-    /// Its size in bytes.
-    pub fn size(&self) -> u64 {
-        self.active_bytes.unwrap_or_else(|| self.segment.size())
-    }
-
-    /// Whether it has to be sealed, and checked again, before anything can be repaired.
-    pub fn is_active(&self) -> bool {
-        self.active_bytes.is_some()
-    }
-
-    /// Judges the fields that no checksum covers, of a batch that has to lie within `offsets`.
-    fn misplaced(&self, entry: &Scanned, offsets: Range<Offset>) -> Option<String> {
-        let (first, last) = (entry.base_offset, entry.last_offset);
-        if first < offsets.start || last >= offsets.end {
-            return Some(format!(
-                "a batch has offsets {first} to {last}, outside the expected range from {} up to {} \
-                 (exclusive)",
-                offsets.start, offsets.end
-            ));
-        }
-        let found = entry.leader_epoch;
-        let expected = self.epochs.epoch_of(first)?;
-        // Batches that were converted from older formats have none.
-        (found != expected && found != model::LeaderEpoch::NONE).then(|| {
-            format!(
-                "the batch at offset {first} has leader epoch {found}, but leader-epoch-checkpoint has \
-                 {expected}"
-            )
-        })
-    }
-}
 
 /// A stretch of a segment that cannot be trusted, between batches that can.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -8,9 +8,9 @@ use wire::records::{BatchBuilder, ControlRecordType};
 
 use super::*;
 use crate::cleaner::{CleanProgress, CleanerLimits, Cleaning};
-use crate::disk::{SimDisk, SimFaults};
+use crate::disk::{Disk, SimDisk, SimFaults};
 use crate::log::tests::support::*;
-use crate::log::{CleanupPolicy, FirstBatch, Log, Origin, Shutdown};
+use crate::log::{CleanupPolicy, FirstBatch, Log, LogConfig, Origin, Shutdown};
 use crate::segment::FileKind;
 
 const DAY: i64 = 86_400_000;

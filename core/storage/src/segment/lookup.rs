@@ -11,7 +11,7 @@ use super::index::{
 use super::scan::{LEGACY_MAX, Scanned, Scanner, Step, first_offset, load};
 use super::{FileKind, Placed, Segment};
 use crate::disk::{DiskFile, Shortage};
-use crate::log::ReadError;
+use crate::error::ReadError;
 
 impl Segment {
     /// The first batch that holds `offset` or lies behind it, and the size of the segment; `None` where there is none.

@@ -12,7 +12,7 @@ use wire::records::BATCH_HEADER_SIZE;
 
 use super::{FileKind, Indexes, Segment, decode_transactions, encode_transactions, parse_entry, read_full};
 use crate::disk::DiskFile;
-use crate::log::AbortedTransaction;
+use crate::producers::AbortedTransaction;
 
 /// A segment as far as it is known.
 #[derive(Debug)]

@@ -16,7 +16,7 @@ use model::Offset;
 use super::files::{CLEANED, FileKind, SWAP, SegmentFiles, parse_name};
 use super::scan::{Scanner, Step};
 use crate::disk::Disk;
-use crate::log::ReadError;
+use crate::error::ReadError;
 
 /// An exchange of segments that is decided and not done. What lacks something on the way can be gone on with.
 #[derive(Debug)]

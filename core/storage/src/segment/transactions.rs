@@ -7,7 +7,7 @@ use std::sync::Arc;
 use model::{Offset, ProducerId};
 
 use crate::disk::{Disk, DiskFile};
-use crate::log::AbortedTransaction;
+use crate::producers::AbortedTransaction;
 
 const VERSION: i16 = 0;
 const ENTRY_SIZE: usize = 34;

@@ -7,8 +7,7 @@ use std::path::Path;
 use super::{File, JournalContent, Replayed, aside, in_file};
 use crate::disk::Disk;
 use crate::journal::entry::{self, FIXED};
-use crate::log::Shutdown;
-use crate::log_dir::LIVES;
+use crate::shutdown::{LIVES, Shutdown};
 
 const NAMES: [&str; 2] = ["gracchus-journal-0", "gracchus-journal-1"];
 
@@ -74,8 +73,8 @@ mod tests {
 
     use super::*;
     use crate::disk::SimDisk;
+    use crate::disk::create_dir_durably;
     use crate::journal::{InRound, JournalKey, JournalKind, PAGE};
-    use crate::log_dir::create_dir_durably;
 
     fn dir() -> &'static Path {
         Path::new("/data")

@@ -1,4 +1,4 @@
-//! `partition.metadata`: the topic id of a partition's folder (rules 17, 105).
+//! `partition.metadata`: the topic id of a partition directory (rules 17, 105).
 
 use std::io;
 use std::path::Path;
@@ -6,11 +6,11 @@ use std::path::Path;
 use model::Uuid;
 
 use crate::disk::Disk;
-use crate::log::OpenError;
+use crate::error::OpenError;
 
-pub(super) const PARTITION_METADATA: &str = "partition.metadata";
+pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 
-/// What the file says.
+/// The content of the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PartitionMetadata {
     /// The topic's id.
@@ -18,7 +18,7 @@ pub struct PartitionMetadata {
 }
 
 impl PartitionMetadata {
-    /// Reads the content; `None` when it makes no sense.
+    /// Parses the content; `None` if it is invalid.
     pub fn parse(content: &[u8]) -> Option<PartitionMetadata> {
         let mut lines = std::str::from_utf8(content).ok()?.lines();
         let version = lines.next()?.strip_prefix("version:")?.trim();
@@ -32,7 +32,7 @@ impl PartitionMetadata {
         format!("version: 0\ntopic_id: {}", self.topic_id)
     }
 
-    /// Reads the file in the folder of a partition; `None` when there is none.
+    /// Reads the file in a partition directory; `None` if it does not exist.
     pub fn read(disk: &dyn Disk, dir: &Path) -> Result<Option<PartitionMetadata>, OpenError> {
         let path = dir.join(PARTITION_METADATA);
         let content = disk.read_if_there(&path).map_err(OpenError::at(&path))?;
@@ -46,8 +46,8 @@ impl PartitionMetadata {
         }
     }
 
-    /// Writes the file; a loss of power may leave anything of it.
-    pub(super) fn write_lazily(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+    /// Writes the file without syncing it.
+    pub(crate) fn write_lazily(&self, disk: &dyn Disk, dir: &Path) -> io::Result<()> {
         disk.write(&dir.join(PARTITION_METADATA), self.render().as_bytes())
             .map(drop)
     }

@@ -1,4 +1,4 @@
-//! What can go wrong with a log: one enum per operation, and the codes a client sees.
+//! The errors of log operations, one enum per operation, and their Kafka error codes.
 
 use std::io;
 use std::path::Path;
@@ -6,10 +6,10 @@ use std::path::Path;
 use model::{ErrorCode, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 use wire::records::{BatchError, BuildError, CodecError, RecordError};
 
-/// A record that made its batch fail, by its place in the batch from 0, and why.
+/// A record that caused its batch to be rejected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordFault {
-    /// The place of the record in its batch, from 0: `batch_index` in a Produce response.
+    /// The record's index in its batch: `batch_index` in a Produce response.
     pub index: i32,
     /// What is wrong: `batch_index_error_message`.
     pub message: String,
@@ -18,7 +18,7 @@ pub struct RecordFault {
 /// Why nothing was appended.
 #[derive(Debug, thiserror::Error)]
 pub enum AppendError {
-    /// The disk failed. The log is as before; whether the directory is, the caller decides by the kind (rules 107, 110).
+    /// An I/O error. The log is unchanged; the caller decides by its kind whether the directory has failed (rules 107, 110).
     #[error("cannot write to the log: {0}")]
     Disk(#[from] io::Error),
     /// An earlier failure could not be undone, or a sync failed: the log takes no more writes (rule 109).
@@ -36,7 +36,7 @@ pub enum AppendError {
     /// Records that break a rule (rules 9, 14, 15); the message is for the batch as a whole.
     #[error("invalid records: {message}")]
     Records {
-        /// The first of them, at most 100.
+        /// The first 100 invalid records at most.
         faults: Vec<RecordFault>,
         /// What is wrong.
         message: String,
@@ -44,12 +44,12 @@ pub enum AppendError {
     /// Timestamps out of the allowed range (rule 10).
     #[error("invalid timestamp: {message}")]
     Timestamp {
-        /// The first of the records, at most 100.
+        /// The first 100 invalid records at most.
         faults: Vec<RecordFault>,
         /// What is wrong.
         message: String,
     },
-    /// The records could not be built anew for the topic's codec.
+    /// The batch could not be recompressed with the topic's codec.
     #[error("cannot rebuild the batch: {0}")]
     Rebuild(#[from] BuildError),
     /// Above `max.message.bytes` (rule 4).
@@ -57,13 +57,13 @@ pub enum AppendError {
     TooLarge {
         /// Its size.
         size: usize,
-        /// What is allowed.
+        /// The limit.
         limit: u32,
     },
     /// Above `max.message.bytes` once it is in the codec of the topic.
     #[error("the batch exceeds max.message.bytes ({limit}) after conversion to the topic's compression.type")]
     TooLargeRecoded {
-        /// What is allowed.
+        /// The limit.
         limit: u32,
     },
     /// Above `segment.bytes` (rule 16).
@@ -71,25 +71,25 @@ pub enum AppendError {
     LargerThanSegment {
         /// Their size.
         size: usize,
-        /// What is allowed.
+        /// The limit.
         limit: u32,
     },
-    /// Copies whose offsets are too far apart for one write.
+    /// Mirrored batches whose offsets are too far apart for one write.
     #[error("offsets {first} to {last} do not fit into one segment; send the batches separately")]
     WiderThanSegment {
-        /// The first of them.
+        /// The first offset.
         first: Offset,
-        /// The first that is too far.
+        /// The first offset that does not fit.
         last: Offset,
     },
-    /// Copies for a log that ends elsewhere.
+    /// Mirrored batches that do not start at the log end offset.
     #[error(
         "the mirrored records expect log end offset {after}, but it is {log_end_offset}; resume from there"
     )]
     EndsElsewhere {
-        /// Where it had to end.
+        /// The expected log end offset.
         after: Offset,
-        /// Where it does.
+        /// The actual one.
         log_end_offset: Offset,
     },
     /// The log has used up the range of offsets.
@@ -110,7 +110,7 @@ pub enum AppendError {
         producer_id: ProducerId,
         /// The first sequence number of the batch.
         found: i32,
-        /// The one that would follow.
+        /// The expected sequence number.
         expected: i32,
     },
     /// An epoch below the newest of its producer (rule 24).
@@ -120,7 +120,7 @@ pub enum AppendError {
         producer_id: ProducerId,
         /// The epoch of the batch.
         found: ProducerEpoch,
-        /// The newest known.
+        /// The current epoch.
         newest: ProducerEpoch,
     },
     /// A batch outside a transaction while its producer has one open (rule 26).
@@ -131,7 +131,7 @@ pub enum AppendError {
     CoordinatorFenced {
         /// The epoch of the marker.
         found: i32,
-        /// The newest known.
+        /// The current epoch.
         newest: i32,
     },
     /// Records of an epoch below the log's newest.
@@ -139,19 +139,19 @@ pub enum AppendError {
     LeaderEpoch {
         /// The epoch of the append.
         found: LeaderEpoch,
-        /// The newest known.
+        /// The latest epoch in the log.
         newest: LeaderEpoch,
     },
 }
 
 impl AppendError {
-    /// What the client is told.
+    /// The Kafka error code.
     pub fn code(&self) -> ErrorCode {
         match self {
             AppendError::Disk(_) | AppendError::Offline => ErrorCode::KafkaStorageError,
             AppendError::Batch(_) | AppendError::Records { .. } => ErrorCode::InvalidRecord,
             AppendError::Corrupt(error) => match error {
-                // A batch that is cut short counts as none at all.
+                // A truncated batch counts as no batch.
                 BatchError::Magic(_) | BatchError::Count { .. } | BatchError::Truncated { .. } => {
                     ErrorCode::InvalidRecord
                 }
@@ -235,12 +235,12 @@ pub enum ReadError {
         /// The offset after the last.
         log_end_offset: Offset,
     },
-    /// Bytes that were sound when they were written no longer are.
+    /// Data was corrupted after it was written.
     #[error("the log is corrupt in segment {segment} at byte {position}: {error}")]
     Corrupt {
         /// The base offset of the segment.
         segment: Offset,
-        /// The place in its file.
+        /// The position in its file.
         position: u64,
         /// What is wrong.
         error: BatchError,
@@ -250,21 +250,21 @@ pub enum ReadError {
     Misplaced {
         /// The base offset of the segment.
         segment: Offset,
-        /// The place in its file.
+        /// The position in its file.
         position: u64,
     },
-    /// The disk does not deliver a segment to the cleaner or to retention.
+    /// The cleaner or retention cannot read a segment.
     #[error("cannot read segment {segment}: {error}")]
     Unreadable {
         /// The base offset of the segment.
         segment: Offset,
-        /// What the disk says.
+        /// The I/O error.
         error: io::Error,
     },
     /// A batch whose records cannot be read, in a look-up by time.
     #[error("cannot read the batch at offset {0}: {1}")]
     CorruptRecords(Offset, RecordError),
-    /// Records were aborted, and would be taken for committed: the index of the segment with their marker was lost.
+    /// An aborted transaction is missing from the transaction index, so its records would appear committed.
     #[error("the transaction aborted at offset {marker} is missing from {:020}.txnindex", segment.0)]
     UnlistedAbort {
         /// The base offset of the segment.
@@ -272,7 +272,7 @@ pub enum ReadError {
         /// The offset of the marker.
         marker: Offset,
     },
-    /// What compaction was putting in the place of segments that are still there is damaged.
+    /// A compacted swap file is corrupt, while the segments that it replaces still exist.
     #[error(
         "{:020}.log.swap is corrupt at byte {position}: {error}; check the disk, then delete the *.swap \
          files (later segments may already be lost) or, if another broker has a replica, this partition \
@@ -282,7 +282,7 @@ pub enum ReadError {
     BrokenSwap {
         /// The base offset of the segment.
         segment: Offset,
-        /// The place in its file.
+        /// The position in its file.
         position: u64,
         /// What is wrong.
         error: BatchError,
@@ -290,7 +290,7 @@ pub enum ReadError {
 }
 
 impl ReadError {
-    /// The same where only failures of a disk can be told of.
+    /// Converts to an I/O error.
     pub(crate) fn into_io(self) -> io::Error {
         match self {
             ReadError::Disk(error) => error,
@@ -298,12 +298,12 @@ impl ReadError {
         }
     }
 
-    /// What the client is told.
+    /// The Kafka error code.
     pub fn code(&self) -> ErrorCode {
         match self {
             ReadError::Disk(_) | ReadError::Unreadable { .. } => ErrorCode::KafkaStorageError,
             ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
-            // The limit was lowered below what is stored; Apache Kafka says the same.
+            // The limit was lowered after the batch was stored; Kafka returns the same code.
             ReadError::CorruptRecords(
                 _,
                 RecordError::TooLarge { .. }
@@ -325,7 +325,7 @@ pub enum OpenError {
     /// The disk failed.
     #[error("{path}: {error}{}", full_disk_remedy(error))]
     Disk {
-        /// The file or folder.
+        /// The file or directory.
         path: String,
         /// What failed.
         error: io::Error,
@@ -338,7 +338,7 @@ pub enum OpenError {
         /// The directory.
         path: String,
     },
-    /// A file whose content makes no sense and cannot be rebuilt.
+    /// A file is invalid and cannot be rebuilt.
     #[error("{path}: {what}")]
     Content {
         /// The file.
@@ -348,7 +348,7 @@ pub enum OpenError {
     },
 }
 
-/// What helps a start that found a disk full; nothing for other failures.
+/// The advice to append to a startup error if the disk is full; otherwise empty.
 pub fn full_disk_remedy(error: &io::Error) -> &'static str {
     match error.kind() {
         io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded => {
@@ -359,7 +359,7 @@ pub fn full_disk_remedy(error: &io::Error) -> &'static str {
 }
 
 impl OpenError {
-    /// Makes a failure of the disk one at this file or folder.
+    /// Returns a function that attaches `path` to an I/O error.
     pub fn at(path: &Path) -> impl Fn(io::Error) -> OpenError + '_ {
         move |error| OpenError::Disk {
             path: path.display().to_string(),
@@ -367,8 +367,8 @@ impl OpenError {
         }
     }
 
-    /// What opening a folder failed with.
-    pub(super) fn from_read(path: &Path, error: ReadError) -> OpenError {
+    /// Converts a read error that occurred while opening `path`.
+    pub(crate) fn from_read(path: &Path, error: ReadError) -> OpenError {
         let path = path.display().to_string();
         match error {
             ReadError::Disk(error) => OpenError::Disk { path, error },
