@@ -10,7 +10,9 @@ use wire::records::BatchBuilder;
 
 use super::*;
 use crate::disk::SimDisk;
-use crate::log::{Log, LogCheckpoint, LogConfig, LogPlace, Origin, Shutdown};
+use crate::log::tests::support::place;
+use crate::log::{Log, LogCheckpoint, LogConfig, Origin};
+use crate::shutdown::Shutdown;
 
 const NOW: i64 = 1_700_000_000_000;
 /// Room for three rounds, of a page each, behind the first page.
@@ -29,14 +31,6 @@ fn batch(value: &str) -> Bytes {
     let mut builder = BatchBuilder::new();
     builder.append(NOW, None, Some(value.as_bytes()), &[]).unwrap();
     builder.build().unwrap()
-}
-
-fn place(disk: &SimDisk) -> LogPlace {
-    LogPlace {
-        disk: Arc::new(disk.clone()),
-        dir: PathBuf::from("/data/t-0"),
-        topic_partition: TopicPartition::new("t", 0),
-    }
 }
 
 fn append(log: &mut Log, value: &str) {

@@ -3,19 +3,21 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use ::model::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition, Uuid};
 use proptest::prelude::*;
 use storage::{
     CleanProgress, CleanerLimits, Cleaning, CleanupPolicy, FirstBatch, Journal, JournalContent, JournalKey,
-    Log, LogCheckpoint, LogConfig, LogPlace, Origin, Replayed, Shutdown, SimDisk, SimFaults, Takes,
+    Log, LogCheckpoint, LogConfig, Origin, Replayed, Shutdown, SimDisk, SimFaults, Takes,
 };
 use wire::records::{
     BatchBuilder, Codec, Compression, ControlRecordType, DecompressionLimit, EndTransactionMarker, Producer,
     batches,
 };
+
+use crate::log::support::place;
 
 const EPOCH: LeaderEpoch = LeaderEpoch(1);
 const TOPIC_ID: Uuid = Uuid([1; 16]);
@@ -119,14 +121,6 @@ fn config(compact: bool) -> Arc<LogConfig> {
         min_cleanable_dirty_ratio: 0.0,
         ..LogConfig::default()
     })
-}
-
-fn place(disk: &SimDisk) -> LogPlace {
-    LogPlace {
-        disk: Arc::new(disk.clone()),
-        dir: PathBuf::from("/data/t-0"),
-        topic_partition: TopicPartition::new("t", 0),
-    }
 }
 
 fn key() -> JournalKey {

@@ -5,7 +5,11 @@
 
 mod compaction;
 mod golden;
+mod log;
 mod model;
+
+// For `log::support`, which names these by their `crate::` paths.
+use storage::*;
 
 /// The scrubber finds nothing in a log that nobody has damaged.
 fn assert_scrubs_clean(log: &storage::Log) {

@@ -1,4 +1,4 @@
-//! Logs to test with, and batches to put in them.
+//! Test logs and record batches. `tests/it/log` includes this file too, so it may use only the public API.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -10,8 +10,10 @@ use wire::records::{
     Record, batches,
 };
 
-use crate::disk::{Disk, SimDisk};
-use crate::log::*;
+use crate::{
+    Appended, Disk, FirstBatch, Log, LogCheckpoint, LogConfig, LogPlace, OpenError, Origin, RecoveryReport,
+    Shutdown, SimDisk,
+};
 
 pub(crate) const NOW: i64 = 1_700_000_000_000;
 pub(crate) const EPOCH: LeaderEpoch = LeaderEpoch(3);

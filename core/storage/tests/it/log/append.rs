@@ -2,14 +2,13 @@
 
 use bytes::Bytes;
 use model::{ErrorCode, LeaderEpoch, Offset};
+use storage::*;
 use wire::records::{
     Attributes, BATCH_HEADER_SIZE, Batch, BatchBuilder, BatchHeader, Codec, Compression, ControlRecordType,
     TimestampType,
 };
 
 use super::support::*;
-use crate::disk::{SimDisk, SimFaults};
-use crate::log::*;
 
 pub(super) fn new_log(config: LogConfig) -> Log {
     create(&SimDisk::new(1), config)

@@ -2,11 +2,10 @@
 
 use model::Offset;
 use proptest::prelude::*;
+use storage::*;
 use wire::records::{BatchBuilder, Codec, Compression, ControlRecordType, batches};
 
 use super::support::*;
-use crate::disk::SimDisk;
-use crate::log::*;
 
 fn filled(config: LogConfig, count: usize) -> Log {
     let mut log = create(&SimDisk::new(1), config);
@@ -145,7 +144,7 @@ fn a_sealed_index_that_leads_astray_costs_time_and_no_records() {
     log.close().unwrap();
     for name in files(&disk).iter().filter(|name| name.ends_with(".index")) {
         let path = std::path::Path::new("/data/t-0").join(name);
-        let size = crate::disk::Disk::len(&disk, &path).unwrap();
+        let size = Disk::len(&disk, &path).unwrap();
         for position in (0..size).step_by(3) {
             disk.flip_bit(&path, position, 2).unwrap();
         }

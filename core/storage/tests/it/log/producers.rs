@@ -1,11 +1,10 @@
 //! Rules 21 to 31 on a log: what the state does on its own is tested beside it.
 
 use model::{ErrorCode, LeaderEpoch, Offset, ProducerId};
+use storage::*;
 use wire::records::ControlRecordType;
 
 use super::support::*;
-use crate::disk::SimDisk;
-use crate::log::*;
 
 fn code(log: &mut Log, batch: &bytes::Bytes) -> ErrorCode {
     log.append_as_leader(batch, Origin::Client, EPOCH, NOW)

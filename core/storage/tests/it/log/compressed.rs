@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use model::{ErrorCode, Offset};
+use storage::*;
 use wire::records::{
     Attributes, BATCH_HEADER_SIZE, BatchBuilder, Codec, Compression, DecompressionLimit, compress,
 };
 
 use super::append::{code, new_log, with_header, with_records};
 use super::support::*;
-use crate::log::*;
 
 #[test]
 fn codecs_that_do_not_exist_and_data_they_cannot_read_are_told_apart() {
