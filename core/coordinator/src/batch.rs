@@ -4,9 +4,8 @@ use bytes::Bytes;
 use wire::EncodeError;
 use wire::records::{Batch, BatchBuilder, BuildError, DecompressionLimit, Producer, RecordError};
 
-use crate::record::{DecodeRecordError, Record, RecordBytes};
-use crate::shard::Write;
-use crate::transaction::ProducerIdentity;
+use crate::record::{DecodeRecordError, ProducerIdentity, Record, RecordBytes, ValueVersions};
+use crate::step::Write;
 
 /// Why records do not become a batch.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -21,15 +20,6 @@ pub enum EncodeBatchError {
 
 /// What a batch held that is not understood: the offset, and why.
 pub type Passed = (i64, DecodeRecordError);
-
-/// Which versions of values are written: those that every release can read which may have to load them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ValueVersions {
-    /// Without tagged fields, which Apache Kafka reads from 3.5 on (KIP-915). An offset does not name its topic's id.
-    Plain,
-    /// Those of today.
-    Tagged,
-}
 
 /// Records as one batch, to be appended as it is.
 pub fn encode_batch(records: &[Record], wall_ms: i64) -> Result<Bytes, EncodeBatchError> {

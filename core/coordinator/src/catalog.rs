@@ -5,9 +5,6 @@ use std::sync::Arc;
 
 use model::Uuid;
 
-use crate::streams::StreamsSettings;
-use crate::transaction::TransactionVersion;
-
 /// A topic, as far as assigning goes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TopicShape {
@@ -106,4 +103,60 @@ impl Catalog for NoTopics {
     fn matching(&self, _: &str) -> Vec<Arc<str>> {
         Vec::new()
     }
+}
+
+/// The `transaction.version` feature. With `V2`, every EndTxn bumps the epoch and Produce adds its partition (KIP-890).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(i16)]
+pub enum TransactionVersion {
+    /// Only InitProducerId bumps the epoch.
+    V0 = 0,
+    /// Like `V0`, with flexible records.
+    V1 = 1,
+    /// Every EndTxn bumps the epoch.
+    V2 = 2,
+}
+
+/// The configuration of a streams group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StreamsSettings {
+    /// Its timeouts and intervals.
+    pub timing: Timing,
+    /// How long an empty group waits for more members before the first assignment.
+    pub initial_delay_ms: i32,
+    /// How often members report their task offsets.
+    pub task_offset_interval_ms: i32,
+    /// Standby replicas per stateful task.
+    pub standbys: usize,
+    /// The maximum number of concurrent warm-up tasks; with 0, tasks move without warming up.
+    pub warmups: usize,
+    /// The maximum lag, in records, at which a member may take over a task.
+    pub acceptable_lag: i64,
+    /// The client tags that rack-aware assignment requires.
+    pub rack_tags: Vec<Arc<str>>,
+}
+
+impl Default for StreamsSettings {
+    fn default() -> StreamsSettings {
+        StreamsSettings {
+            timing: Timing::default(),
+            initial_delay_ms: 3_000,
+            task_offset_interval_ms: 60_000,
+            standbys: 0,
+            warmups: 2,
+            acceptable_lag: 10_000,
+            rack_tags: Vec::new(),
+        }
+    }
+}
+
+/// Kafka uses another hash, so a takeover in either direction recomputes the assignment once; no partition moves.
+pub(crate) fn hash(topic: &TopicShape) -> i64 {
+    fnv(topic.partitions.to_be_bytes().into_iter().chain(topic.id.0))
+}
+
+/// FNV-1a.
+pub(crate) fn fnv(bytes: impl Iterator<Item = u8>) -> i64 {
+    let mix = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
+    bytes.fold(0xcbf2_9ce4_8422_2325, mix).cast_signed()
 }

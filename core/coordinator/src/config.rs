@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use crate::catalog::{Catalog, NoTopics};
-use crate::consumer::Assignor;
 
 /// Which way a group with members may change its protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,6 +107,31 @@ impl Default for GroupConfig {
             assignors: Assignor::ALL.into(),
             migration: MigrationPolicy::Bidirectional,
             catalog: Arc::new(NoTopics),
+        }
+    }
+}
+
+/// The estimated memory of a set entry, excluding its strings.
+pub(crate) const ENTRY_BYTES: usize = 48;
+
+/// A server-side assignor.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Assignor {
+    /// Balances partitions as evenly as subscriptions allow, moving as few as possible.
+    Uniform,
+    /// Gives each member a range of each topic, which co-partitions topics of equal size for joins.
+    Range,
+}
+
+impl Assignor {
+    /// Every assignor.
+    pub const ALL: [Assignor; 2] = [Assignor::Uniform, Assignor::Range];
+
+    /// Its name in `group.remote.assignor`.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Assignor::Uniform => "uniform",
+            Assignor::Range => "range",
         }
     }
 }

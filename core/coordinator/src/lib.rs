@@ -20,9 +20,12 @@ mod catalog;
 mod config;
 mod consumer;
 mod error;
+mod event;
 mod group;
+mod group_type;
 mod ledger;
 mod machine;
+mod membership;
 mod queue;
 mod record;
 mod recorded;
@@ -30,50 +33,56 @@ mod request;
 mod shard;
 mod share;
 mod share_state;
+mod step;
 mod streams;
 mod tally;
 mod time;
+mod topology;
 mod transaction;
 mod watch;
 
-pub use batch::{EncodeBatchError, Passed, ValueVersions, encode_batch, encode_write};
-pub use catalog::{Catalog, Matches, Timing, TopicShape};
-pub use config::{GroupConfig, MigrationPolicy};
+pub use batch::{EncodeBatchError, Passed, encode_batch, encode_write};
+pub use catalog::{Catalog, Matches, StreamsSettings, Timing, TopicShape, TransactionVersion};
+pub use config::{Assignor, GroupConfig, MigrationPolicy};
 pub use consumer::{
-    Assignor, ClassicOffer, ConsumerFact, ConsumerHeartbeat, ConsumerOwn, DescribedConsumer,
-    DescribedConsumerGroup, GroupEpoch, Membership, PartitionId, Partitions, Plan, Planning, Resolved, Sight,
-    Subscriber, TopicNames, Viewer, by_topic,
+    ConsumerHeartbeat, DescribedConsumer, DescribedConsumerGroup, Plan, Planning, Sight, Viewer,
 };
 pub use error::{GroupError, NoUpgrade, WriteError};
-pub use ledger::GroupType;
+pub use event::{Cause, GroupEvent, Happening, abridged};
+pub use group_type::GroupType;
+pub use ledger::Marker;
 pub use machine::{Machine, Outcome};
-pub use record::{DecodeRecordError, GroupMember, GroupMetadata, OffsetCommit, Record, RecordBytes};
-pub use recorded::{Fact, HeldPartitions, Holding, MemberState, TargetEpoch};
+pub use membership::{Endpoints, Membership, StreamsMembership};
+pub use record::{
+    ClassicOffer, ConsumerFact, ConsumerOwn, DecodeRecordError, Endpoint, Fact, GroupEpoch, GroupMember,
+    GroupMetadata, HeldPartitions, HeldTasks, Holding, MemberState, OffsetCommit, PartitionId, Partitions,
+    ProducerIdentity, Protocol, Record, RecordBytes, Resolved, Role, ShareFact, StatePartitions, StateTopic,
+    StateTopics, StreamsEpoch, StreamsFact, Subscriber, TargetEpoch, TaskId, Tasks, TopicNames,
+    ValueVersions, Worker, Workload, by_subtopology, by_topic, read_topology,
+};
 pub use request::{
-    Answer, CommitOffsets, DeleteOffsets, DescribedGroup, DescribedMember, FetchOffsets, FetchedOffset,
-    FetchedTopic, GivenOffset, GroupFilter, GroupStanding, Heartbeat, JoinGroup, JoinRefused, Joined,
-    JoinedMember, LeaveGroup, LeavingMember, LeftMember, ListedGroup, MetadataTooLarge, Newcomers,
-    OffsetToCommit, Protocol, Rejoins, Stability, SubscribedTopic, SyncGroup, Synced, TopicToFetch,
-    UnstableOffset,
+    Answer, CommitOffsets, DeleteOffsets, DescribedGroup, DescribedMember, Errand, FetchOffsets,
+    FetchedOffset, FetchedTopic, GivenOffset, GroupFilter, GroupStanding, Heartbeat, JoinGroup, JoinRefused,
+    Joined, JoinedMember, LeaveGroup, LeavingMember, LeftMember, ListedGroup, MetadataTooLarge, Newcomers,
+    OffsetToCommit, Rejoins, Stability, SubscribedTopic, SyncGroup, Synced, TopicToFetch, UnstableOffset,
 };
-pub use shard::{Cause, GroupEvent, GroupShard, Happening, Marker, Step, Write, abridged};
-pub use share::{
-    DescribedShareGroup, Errand, SHARE_ASSIGNOR, Setback, ShareFact, ShareHeartbeat, StatePartitions,
-    StateTopic, StateTopics,
-};
+pub use shard::GroupShard;
+pub use share::{DescribedShareGroup, SHARE_ASSIGNOR, Setback, ShareHeartbeat};
 pub use share_state::{
     EpochStart, NOT_BEGUN, ShareAnswer, ShareConfig, ShareKey, ShareRecord, ShareShard, ShareState,
     ShareStateError, Snapshot, StateBatch, StateChange, StateEntry, StateRequest, Update,
 };
+pub use step::{Step, Write};
 pub use streams::{
-    Copartitioned, DescribeTopology, DescribedStreamsGroup, DescribedWorker, Endpoint, Endpoints, HeldTasks,
-    InternalTopic, InvalidTopology, Layout, Pairs, Progress, Role, Status, StreamsEpoch, StreamsFact,
-    StreamsHeartbeat, StreamsMembership, StreamsPlan, StreamsPlanning, StreamsSettings, Subtopology, TaskId,
-    TaskOffsets, Tasks, Topology, Worker, Workload, by_subtopology, read_topology,
+    DescribeTopology, DescribedStreamsGroup, DescribedWorker, Progress, StreamsHeartbeat, StreamsPlan,
+    StreamsPlanning, TaskOffsets,
 };
 pub use time::Now;
+pub use topology::{
+    Copartitioned, InternalTopic, InvalidTopology, Layout, Pairs, Status, Subtopology, Topology,
+};
 pub use transaction::{
-    AddPartitions, Admissions, EndTransaction, Ending, InitProducer, Inquiry, ProducerIdentity, Transaction,
-    TransactionAnswer, TransactionConfig, TransactionError, TransactionEvent, TransactionPartition,
-    TransactionRecord, TransactionShard, TransactionState, TransactionVersion,
+    AddPartitions, Admissions, EndTransaction, Ending, InitProducer, Inquiry, Transaction, TransactionAnswer,
+    TransactionConfig, TransactionError, TransactionEvent, TransactionPartition, TransactionRecord,
+    TransactionShard, TransactionState,
 };

@@ -6,9 +6,10 @@ use bytes::Bytes;
 use model::Uuid;
 use wire::records::{Batch, RecordError};
 
-use crate::batch::{EncodeBatchError, Passed, ValueVersions};
+use crate::batch::{EncodeBatchError, Passed};
 use crate::error::WriteError;
-use crate::shard::{Step, Write};
+use crate::record::ValueVersions;
+use crate::step::{Step, Write};
 use crate::time::Now;
 
 /// What comes out of a machine.

@@ -1,24 +1,15 @@
 //! What clients ask of a group, and what it answers, in words of this crate. Handlers translate from and to the wire.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use model::{TopicPartition, Uuid};
 
-use crate::consumer::Membership;
 use crate::error::GroupError;
-use crate::ledger::GroupType;
-use crate::share::Errand;
-use crate::streams::StreamsMembership;
-
-/// One way of assigning that a member offers, with what the leader needs to know of the member. Opaque to the group.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Protocol {
-    /// Such as `range` or `cooperative-sticky`.
-    pub name: Arc<str>,
-    /// The member's subscription, in the protocol's own form.
-    pub metadata: Bytes,
-}
+use crate::group_type::GroupType;
+use crate::membership::{Membership, StreamsMembership};
+use crate::record::{PartitionId, Partitions, Protocol};
 
 /// How a member without an id gets in.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -414,4 +405,20 @@ impl Answer {
             Answer::Fetch(_) => Answer::Fetch(Err(error)),
         }
     }
+}
+
+/// A request that the host must send to the share coordinator and report on. If dropped, it counts as not done.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Errand {
+    /// The group.
+    pub group: Arc<str>,
+    /// The new state epoch, which fences readers of older state.
+    pub state_epoch: i32,
+    /// The committed end of the group's log at the time: see [`StateRequest::AsOf`](crate::StateRequest::AsOf).
+    pub group_log_end: i64,
+    /// The partitions to initialize, with their start offsets.
+    pub initialize: BTreeMap<PartitionId, i64>,
+    /// The partitions whose state is to be deleted.
+    pub delete: Partitions,
+    pub(crate) ticket: Arc<()>,
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use crate::config::GroupConfig;
-use crate::shard::Cause;
+use crate::event::Cause;
 use crate::time::Now;
 
 /// All members are looked at in a tick: those whose time ends within this go together.

@@ -3,20 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{PartitionId, Partitions};
 use crate::catalog::TopicShape;
+use crate::config::Assignor;
+use crate::record::{PartitionId, Partitions};
 
 /// Evening out one pool may unsettle another. After so many rounds little is left to gain.
 const ROUNDS: usize = 16;
-
-/// A way to assign.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Assignor {
-    /// As many partitions for each as subscriptions allow, and as few moved as that takes.
-    Uniform,
-    /// A stretch of each topic for each: who has partition 3 of one has that of every other of its size, as joins need it.
-    Range,
-}
 
 /// A member.
 pub(super) struct Candidate {
@@ -64,17 +56,6 @@ impl Pool {
 }
 
 impl Assignor {
-    /// All there are.
-    pub const ALL: [Assignor; 2] = [Assignor::Uniform, Assignor::Range];
-
-    /// What clients call it.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Assignor::Uniform => "uniform",
-            Assignor::Range => "range",
-        }
-    }
-
     /// A target for each member, in their order.
     pub(super) fn assign(self, members: &[Candidate], pools: Vec<Pool>) -> Vec<Partitions> {
         match self {

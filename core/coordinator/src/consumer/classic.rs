@@ -12,15 +12,14 @@ use wire::internal::consumer_protocol::{
 use wire::internal::to_versioned_bytes;
 use wire::{Message, Reader};
 
-use super::{ClassicOffer, ConsumerGroup, Partitions, Subscriber, by_topic};
+use super::ConsumerGroup;
 use crate::catalog::Catalog;
 use crate::config::{GroupConfig, MigrationPolicy};
 use crate::error::GroupError;
 use crate::group::CONSUMER;
-use crate::record::{shared, text};
-use crate::recorded::{Holding, MemberState};
+use crate::record::{ClassicOffer, Holding, MemberState, Partitions, Subscriber, by_topic, shared, text};
 use crate::request::{Heartbeat, JoinGroup, Joined, LeavingMember, LeftMember, Newcomers, SyncGroup, Synced};
-use crate::shard::Context;
+use crate::step::Context;
 
 /// The version that bytes of Kafka's consumers begin with. Later ones begin like the last that is known.
 fn version(reader: &mut Reader) -> Option<i16> {

@@ -1,86 +1,14 @@
-//! What the log says of a consumer group: one [`ConsumerFact`] a record, and their sum.
+//! The state of a consumer group as replayed from its records, each a [`crate::ConsumerFact`].
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use model::{SharedMap, Uuid};
+use model::SharedMap;
 
-use crate::config::GroupConfig;
-use crate::recorded::{
-    ENTRY_BYTES, Fact, FactOf, Facts, HeldPartitions, Holding, Kind, Member, RecordedGroup, put,
+use crate::config::{ENTRY_BYTES, GroupConfig};
+use crate::record::{
+    ClassicOffer, Fact, GroupEpoch, HeldPartitions, Partitions, Resolved, Subscriber, TopicNames,
 };
-use crate::request::Protocol;
-
-/// A topic's id and an index.
-pub type PartitionId = (Uuid, i32);
-/// Partitions, by topic and index.
-pub type Partitions = BTreeSet<PartitionId>;
-/// Names of topics.
-pub type TopicNames = BTreeSet<Arc<str>>;
-
-/// What a member has said of itself.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Subscriber {
-    /// Its `group.instance.id`.
-    pub instance: Option<Arc<str>>,
-    /// Its `client.rack`.
-    pub rack: Option<Arc<str>>,
-    /// Its `client.id`.
-    pub client_id: Arc<str>,
-    /// Its address.
-    pub client_host: Arc<str>,
-    /// The topics it names.
-    pub topics: Arc<TopicNames>,
-    /// A regular expression for further topics; empty for none.
-    pub pattern: Arc<str>,
-    /// How long it may take to give partitions up.
-    pub rebalance_timeout_ms: i32,
-    /// The assignor it would like.
-    pub assignor: Option<Arc<str>>,
-    /// Set where it speaks the classic protocol.
-    pub classic: Option<ClassicOffer>,
-}
-
-/// What only a member of the classic protocol brings along.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClassicOffer {
-    /// How long it may be silent.
-    pub session_timeout_ms: i32,
-    /// What it offers, best first.
-    pub protocols: Vec<Protocol>,
-}
-
-/// The epoch of the group: it rises with whatever calls for another assignment.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct GroupEpoch {
-    /// The epoch.
-    pub epoch: i32,
-    /// Of ids and sizes of the topics that were assigned last.
-    pub topics_hash: i64,
-}
-
-/// What a regular expression matched.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Resolved {
-    /// The topics.
-    pub topics: TopicNames,
-    /// The catalog's version then.
-    pub version: i64,
-    /// When, by the wall clock.
-    pub timestamp_ms: i64,
-}
-
-/// One record of a consumer group.
-pub type ConsumerFact = Fact<GroupEpoch, Subscriber, Partitions, HeldPartitions, ConsumerOwn>;
-
-/// A record that only consumer groups have; `None` removes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConsumerOwn {
-    /// A regular expression that members subscribe to.
-    Pattern(Arc<str>, Option<Arc<Resolved>>),
-    /// What Apache Kafka 4.0 wrote in place of the hash. It says nothing here, and goes with its group.
-    Topics(Option<()>),
-}
+use crate::recorded::{FactOf, Facts, Kind, Member, RecordedGroup, put};
 
 /// The kind of consumer groups, and the sum of what only they record.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -176,33 +104,6 @@ impl<K: Subscribing> RecordedGroup<K> {
     }
 }
 
-pub(crate) fn names_bytes(names: &TopicNames) -> usize {
-    names.iter().map(|name| ENTRY_BYTES + name.len()).sum()
-}
-
-impl Subscriber {
-    /// About what it takes in memory.
-    pub fn bytes(&self) -> usize {
-        self.unshared_bytes() + names_bytes(&self.topics)
-    }
-
-    pub(crate) fn unshared_bytes(&self) -> usize {
-        let texts = [&self.client_id, &self.pattern]
-            .into_iter()
-            .chain(&self.instance)
-            .chain(&self.rack);
-        let offered = self
-            .protocols()
-            .iter()
-            .map(|it| ENTRY_BYTES + it.name.len() + it.metadata.len());
-        texts.map(|text| text.len()).chain(offered).sum()
-    }
-
-    pub(crate) fn protocols(&self) -> &[Protocol] {
-        self.classic.as_ref().map_or(&[], |offer| &offer.protocols)
-    }
-}
-
 impl Member for Subscriber {
     fn instance(&self) -> Option<&Arc<str>> {
         self.instance.as_ref()
@@ -219,23 +120,4 @@ impl Member for Subscriber {
     fn classic(&self) -> Option<&ClassicOffer> {
         self.classic.as_ref()
     }
-}
-
-impl Holding {
-    /// All that nobody else may be given.
-    pub fn partitions(&self) -> impl Iterator<Item = &PartitionId> {
-        self.assigned.keys().chain(self.revoking.keys())
-    }
-}
-
-/// Partitions that come in order, topic by topic.
-pub fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a PartitionId>) -> Vec<(Uuid, Vec<i32>)> {
-    let mut topics: Vec<(Uuid, Vec<i32>)> = Vec::new();
-    for &(topic, index) in partitions {
-        match topics.last_mut() {
-            Some((last, indexes)) if *last == topic => indexes.push(index),
-            _ => topics.push((topic, vec![index])),
-        }
-    }
-    topics
 }

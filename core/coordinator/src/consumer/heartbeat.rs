@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
-use super::{ConsumerFact, ConsumerGroup, Partitions, Subscriber, TopicNames, Viewer};
+use super::{ConsumerGroup, Viewer};
 use crate::config::GroupConfig;
 use crate::error::GroupError;
-use crate::recorded::{Holding, MemberState};
-use crate::shard::Context;
+use crate::membership::Membership;
+use crate::record::{ConsumerFact, Holding, MemberState, Partitions, Subscriber, TopicNames};
+use crate::step::Context;
 
 /// How soon a member comes again that waits for something. At the usual interval every step of a rebalance would take seconds.
 /// Some two thousand heartbeats a second at most, however large the group.
@@ -73,17 +74,6 @@ impl ConsumerHeartbeat {
             classic: None,
         }
     }
-}
-
-/// What a member is told.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Membership {
-    /// Its epoch.
-    pub epoch: i32,
-    /// When to come again; 0 for one that left.
-    pub heartbeat_interval_ms: i32,
-    /// What it may read; `None` where it knows.
-    pub assignment: Option<Partitions>,
 }
 
 impl ConsumerGroup {

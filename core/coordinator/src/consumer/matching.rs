@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use model::SharedMap;
 
-use super::facts::{Resolved, TopicNames};
 use crate::catalog::{Catalog, Matches};
-use crate::recorded::ENTRY_BYTES;
+use crate::config::ENTRY_BYTES;
+use crate::record::{Resolved, TopicNames};
 
 /// See the module.
 pub(super) struct Matching {

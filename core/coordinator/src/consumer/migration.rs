@@ -6,16 +6,16 @@ use std::sync::Arc;
 use bytes::Bytes;
 use wire::internal::consumer_protocol::ConsumerProtocolAssignment;
 
+use super::ConsumerGroup;
 use super::classic::{by_id, embedded};
-use super::{ConsumerFact, ConsumerGroup, Partitions};
 use crate::catalog::Catalog;
 use crate::config::GroupConfig;
 use crate::config::MigrationPolicy::{Bidirectional, Downgrade, Upgrade};
 use crate::error::{GroupError, NoUpgrade};
+use crate::event::Cause;
 use crate::group::{CONSUMER, Group};
-use crate::record::{GroupMember, GroupMetadata};
-use crate::recorded::{Holding, MemberState};
-use crate::shard::{Cause, Context};
+use crate::record::{ConsumerFact, GroupMember, GroupMetadata, Holding, MemberState, Partitions};
+use crate::step::Context;
 
 /// The partitions in what a leader handed out.
 fn assigned(catalog: &dyn Catalog, assignment: &Bytes) -> Result<Partitions, NoUpgrade> {

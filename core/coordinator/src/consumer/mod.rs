@@ -11,32 +11,27 @@ mod matching;
 mod migration;
 mod plan;
 mod reconcile;
-pub(crate) mod record;
-mod subscriptions;
 mod view;
 mod viewers;
 
 use std::sync::Arc;
 
-pub use assignor::Assignor;
-pub use facts::{
-    ClassicOffer, ConsumerFact, ConsumerOwn, GroupEpoch, PartitionId, Partitions, Resolved, Subscriber,
-    TopicNames, by_topic,
-};
 pub(crate) use facts::{Consumers, Subscribing};
+pub use heartbeat::ConsumerHeartbeat;
 pub(crate) use heartbeat::impatient_ms;
-pub use heartbeat::{ConsumerHeartbeat, Membership};
-pub(crate) use plan::{FULL_MS, SMALL, fnv, hash};
+pub(crate) use plan::{FULL_MS, SMALL};
 pub use plan::{Plan, Planning};
-pub(crate) use subscriptions::{Subscriptions, by_readers};
 pub use view::{DescribedConsumer, DescribedConsumerGroup};
 pub use viewers::{Sight, Viewer};
 
 use crate::config::GroupConfig;
-use crate::ledger::GroupType;
-use crate::record::Record;
-use crate::recorded::{Fact, Facts, HeldPartitions, Holding, Kind, RecordedGroup, put};
-use crate::shard::Context;
+use crate::group_type::GroupType;
+use crate::record::{
+    ConsumerFact, ConsumerOwn, Fact, GroupEpoch, HeldPartitions, Holding, PartitionId, Partitions, Record,
+    Resolved, Subscriber, names_bytes,
+};
+use crate::recorded::{Facts, Kind, RecordedGroup, put};
+use crate::step::Context;
 use crate::tally::Tally;
 use crate::time::Now;
 use crate::watch::TICK_MS;
@@ -105,7 +100,7 @@ impl Kind for Consumers {
     fn apply(facts: &mut Facts<Consumers>, fact: ConsumerFact) {
         match facts.apply_common(fact) {
             Some(ConsumerOwn::Pattern(text, it)) => {
-                let weigh = |it: &Resolved| facts::names_bytes(&it.topics);
+                let weigh = |it: &Resolved| names_bytes(&it.topics);
                 put(&mut facts.own.patterns, &mut facts.bytes, text, it, weigh);
             }
             Some(ConsumerOwn::Topics(topics)) => facts.own.topics = topics,

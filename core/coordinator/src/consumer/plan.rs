@@ -4,18 +4,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::assignor::{Assignor, Candidate, Pool};
-use super::facts::names_bytes;
+use super::assignor::{Candidate, Pool};
 use super::matching::Matching;
 use super::viewers::{Seen, Viewer, Viewers};
-use super::{
-    ConsumerFact, ConsumerGroup, ConsumerOwn, Consumers, GroupEpoch, Partitions, Resolved, TopicNames,
-    by_readers,
+use super::{ConsumerGroup, Consumers};
+use crate::catalog::{Catalog, hash};
+use crate::config::{Assignor, ENTRY_BYTES, GroupConfig};
+use crate::event::Happening;
+use crate::record::{
+    ConsumerFact, ConsumerOwn, Fact, GroupEpoch, Partitions, Resolved, TopicNames, names_bytes,
 };
-use crate::catalog::{Catalog, TopicShape};
-use crate::config::GroupConfig;
-use crate::recorded::{ENTRY_BYTES, Fact, Facts};
-use crate::shard::{Context, Happening};
+use crate::recorded::{Facts, by_readers};
+use crate::step::Context;
 
 /// Up to so many members, subscriptions and partitions together, assigning takes about a millisecond.
 pub(crate) const SMALL: usize = 4_000;
@@ -165,17 +165,6 @@ impl Planning {
         let topics = names.into_iter().filter_map(|name| self.catalog.topic(name));
         size + topics.map(|topic| topic.partitions as usize).sum::<usize>() <= SMALL
     }
-}
-
-/// Apache Kafka hashes otherwise: whoever takes over from the other assigns once more, and nothing moves.
-pub(crate) fn hash(topic: &TopicShape) -> i64 {
-    fnv(topic.partitions.to_be_bytes().into_iter().chain(topic.id.0))
-}
-
-/// FNV-1a.
-pub(crate) fn fnv(bytes: impl Iterator<Item = u8>) -> i64 {
-    let mix = |hash: u64, byte| (hash ^ u64::from(byte)).wrapping_mul(0x100_0000_01b3);
-    bytes.fold(0xcbf2_9ce4_8422_2325, mix).cast_signed()
 }
 
 impl ConsumerGroup {

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{ConsumerGroup, Partitions, by_topic};
+use super::ConsumerGroup;
 use crate::catalog::Catalog;
-use crate::recorded::{HeldPartitions, MemberState};
-use crate::shard::Context;
+use crate::record::{HeldPartitions, MemberState, Partitions, by_topic};
+use crate::step::Context;
 
 impl ConsumerGroup {
     /// Brings a member as far as it can go now. It goes by `known_epoch`, and reads `owned`: or anything, if it does not say.

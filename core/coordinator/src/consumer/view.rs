@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{Assignor, ConsumerGroup, Partitions, Subscriber, Subscribing, TopicNames};
-use crate::config::GroupConfig;
+use super::{ConsumerGroup, Subscribing};
+use crate::config::{Assignor, GroupConfig};
 use crate::error::GroupError;
-use crate::recorded::{Facts, Holding};
+use crate::record::{Holding, Partitions, Subscriber, TopicNames};
+use crate::recorded::Facts;
 use crate::request::CommitOffsets;
 
 /// A consumer group as described.

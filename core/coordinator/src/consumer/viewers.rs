@@ -7,7 +7,9 @@ use std::sync::Arc;
 
 use model::SharedMap;
 
-use super::{Consumers, TopicNames, fnv};
+use super::Consumers;
+use crate::catalog::fnv;
+use crate::record::TopicNames;
 use crate::recorded::Facts;
 
 /// What the rules of access let somebody see. Never asked under a shard's lock.

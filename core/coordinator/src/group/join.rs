@@ -3,24 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::roster::{Member, Offer, held_bytes, overhead_bytes};
+use super::roster::{Member, held_bytes, overhead_bytes};
 use super::{Group, Phase};
 use crate::error::GroupError;
+use crate::event::{Cause, Happening};
 use crate::record::subscribed_topics;
 use crate::request::{JoinGroup, JoinRefused, Joined, Newcomers, Rejoins};
-use crate::shard::{Cause, Completion, Context, Happening};
+use crate::step::{Completion, Context, Offer, Replaced};
 use crate::time::Now;
-
-/// A static member that came back under a new id while the group was stable: known once it is in the log.
-#[derive(Debug)]
-pub(crate) struct Replaced {
-    generation: i32,
-    old_member: Arc<str>,
-    new_member: Arc<str>,
-    old_offer: Offer,
-    old_leader: Option<Arc<str>>,
-    rejoins: Rejoins,
-}
 
 impl JoinGroup {
     fn offer(&self) -> Offer {

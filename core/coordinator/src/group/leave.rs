@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use super::{Group, Phase};
 use crate::error::GroupError;
+use crate::event::Cause;
 use crate::request::{Answer, JoinRefused, LeavingMember, LeftMember};
-use crate::shard::{Cause, Context};
+use crate::step::Context;
 
 impl<T> Group<T> {
     /// Members leave, or are removed by an administrator; the others rebalance once for all of them.

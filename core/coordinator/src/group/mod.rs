@@ -20,16 +20,13 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub(crate) use join::Replaced;
 use pending::Pending;
-use roster::{Member, Offer, Roster};
-pub(crate) use sync::Assigned;
+use roster::{Member, Roster};
 
-use crate::consumer::{ClassicOffer, Subscriber};
 use crate::error::GroupError;
-use crate::record::{GroupMember, GroupMetadata, Record};
-use crate::request::{DescribedGroup, DescribedMember, Protocol};
-use crate::shard::Context;
+use crate::record::{ClassicOffer, GroupMember, GroupMetadata, Protocol, Record, Subscriber};
+use crate::request::{DescribedGroup, DescribedMember};
+use crate::step::{Context, Offer};
 use crate::time::Now;
 
 /// The type of protocol whose subscriptions Kafka's consumers write.

@@ -6,7 +6,8 @@ use bytes::Bytes;
 
 use super::{Gathering, Group, InitialDelay, Phase, Unsynced};
 use crate::error::GroupError;
-use crate::shard::{Cause, Completion, Context, Happening};
+use crate::event::{Cause, Happening};
+use crate::step::{Completion, Context};
 
 impl<T> Group<T> {
     /// Members changed: begins a rebalance, or ends the one that was waiting for exactly this.

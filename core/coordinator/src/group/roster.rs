@@ -7,8 +7,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::error::GroupError;
+use crate::record::Protocol;
 use crate::recorded::judge_instance;
-use crate::request::{JoinedMember, Protocol};
+use crate::request::JoinedMember;
+use crate::step::Offer;
 use crate::tally::Tally;
 
 /// A member. What the log does not keep (deadlines, parked answers, the protocols that were not chosen) starts anew
@@ -28,17 +30,6 @@ pub(crate) struct Member<T> {
     pub(crate) syncing: Option<T>,
     /// Its parked JoinGroup.
     joining: Option<T>,
-}
-
-/// What a member brings along when it joins.
-#[derive(Clone, Debug)]
-pub(crate) struct Offer {
-    /// Best first.
-    pub(crate) protocols: Vec<Protocol>,
-    pub(crate) rebalance_timeout_ms: i32,
-    pub(crate) session_timeout_ms: i32,
-    pub(crate) client_id: Arc<str>,
-    pub(crate) client_host: Arc<str>,
 }
 
 impl<T> Member<T> {

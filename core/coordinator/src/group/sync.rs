@@ -1,21 +1,14 @@
 //! SyncGroup: the leader's assignment goes into the log, then to everybody.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
 
 use super::{Group, Phase, Unsynced};
 use crate::error::{GroupError, WriteError};
+use crate::event::{Cause, Happening};
 use crate::request::{SyncGroup, Synced};
-use crate::shard::{Cause, Completion, Context, Happening};
-
-/// The assignment of one generation, on its way into the log.
-#[derive(Debug)]
-pub(crate) struct Assigned {
-    generation: i32,
-    assignments: BTreeMap<Arc<str>, Bytes>,
-}
+use crate::step::{Assigned, Completion, Context};
 
 impl<T> Group<T> {
     /// Decides on a SyncGroup. While the leader is awaited, it is parked.

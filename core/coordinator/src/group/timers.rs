@@ -3,7 +3,8 @@
 use std::sync::Arc;
 
 use super::{Group, Phase};
-use crate::shard::{Cause, Context, Happening};
+use crate::event::{Cause, Happening};
+use crate::step::Context;
 
 /// A tick walks over all members, so the next is a millisecond later for so many of them at least: those of a large group that
 /// fall silent one after the other go together.

@@ -1,19 +1,18 @@
 //! What is committed: groups and offsets as the records of the partition tell. Only [`Ledger::apply`] and
 //! [`Ledger::apply_marker`] change it, and replaying the log gives the same ledger again.
 
-mod group_type;
 mod offsets;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-pub use group_type::GroupType;
+use wire::records::{ControlRecordType, EndTransactionMarker};
+
 pub(crate) use offsets::{CommittedOffset, RetentionFrom};
 
 use crate::consumer::Consumers;
 use crate::record::{GroupMetadata, Record};
 use crate::recorded::Facts;
-use crate::shard::Marker;
 use crate::share::Shares;
 use crate::streams::Streams;
 
@@ -263,6 +262,24 @@ impl Ledger {
                     self.pending.remove(&producer);
                 }
             }
+        }
+    }
+}
+
+/// How a transaction ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Marker {
+    /// Its offsets take effect.
+    Commit,
+    /// Its offsets are discarded.
+    Abort,
+}
+
+impl Marker {
+    pub(crate) fn of(marker: EndTransactionMarker) -> Marker {
+        match marker.kind {
+            ControlRecordType::Commit => Marker::Commit,
+            _ => Marker::Abort,
         }
     }
 }

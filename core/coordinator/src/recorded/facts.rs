@@ -1,78 +1,15 @@
-//! What the log says of a group: one [`Fact`] a record, and their sum.
+//! The state of a group as replayed from its records, each a [`Fact`].
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use model::SharedMap;
-
 use super::Kind;
-use crate::consumer::{PartitionId, Subscriptions};
-
-/// About what an entry of a set takes in memory, beside its text.
-pub(crate) const ENTRY_BYTES: usize = 48;
-
-/// Partitions, each with the epoch since which a member has had it (KIP-1251).
-pub type HeldPartitions = BTreeMap<PartitionId, i32>;
-
-/// How far a member is on the way to its target.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum MemberState {
-    /// It has the target of its epoch.
-    #[default]
-    Stable = 0,
-    /// It has partitions to give up before it gets a new epoch.
-    UnrevokedPartitions = 1,
-    /// Others still have partitions of its target.
-    UnreleasedPartitions = 2,
-}
-
-/// What a member has now: partitions, or the tasks of a streams application.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Holding<H = HeldPartitions> {
-    /// The member's epoch.
-    pub epoch: i32,
-    /// The one it still goes by if an answer was lost.
-    pub previous_epoch: i32,
-    /// How far it is.
-    pub state: MemberState,
-    /// What it may work on.
-    pub assigned: H,
-    /// What it was told to give up. An active task may be assigned as a standby meanwhile.
-    pub revoking: H,
-}
-
-/// The group epoch that the targets were computed for.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TargetEpoch {
-    /// The epoch.
-    pub epoch: i32,
-    /// When, by the wall clock.
-    pub timestamp_ms: i64,
-}
-
-/// One record of a group that is not classic; `None` removes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fact<E, M, T, H, O> {
-    /// The group's epoch.
-    Epoch(Option<E>),
-    /// That of its targets.
-    TargetEpoch(Option<TargetEpoch>),
-    /// A member, by its id.
-    Member(Arc<str>, Option<Arc<M>>),
-    /// What a member shall have.
-    Target(Arc<str>, Option<Arc<T>>),
-    /// What a member has.
-    Holding(Arc<str>, Option<Arc<Holding<H>>>),
-    /// What only groups of its kind have.
-    Own(O),
-}
+use super::subscriptions::Subscriptions;
+use crate::config::ENTRY_BYTES;
+use crate::record::{ByMember, Fact, Holding, TargetEpoch};
 
 /// The facts of a kind.
 pub(crate) type FactOf<K> =
     Fact<<K as Kind>::Epoch, <K as Kind>::Member, <K as Kind>::Target, <K as Kind>::Held, <K as Kind>::Own>;
-
-/// Something of each member, by its id.
-pub(crate) type ByMember<V> = SharedMap<Arc<str>, Arc<V>>;
 
 /// The sum of a group's records. Compaction may leave them in any order, so no part counts on another. Clones share
 /// their content.

@@ -3,10 +3,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Fact, Holding, Kind, Member, MemberState, RecordedGroup};
+use super::{Kind, Member, RecordedGroup};
 use crate::error::GroupError;
+use crate::event::{Cause, Happening};
+use crate::record::{Fact, Holding, MemberState};
 use crate::request::{CommitOffsets, OffsetToCommit};
-use crate::shard::{Cause, Context, Happening};
+use crate::step::Context;
 use crate::time::Now;
 
 /// Whether a member goes by the `group.instance.id` that it claims: an older incarnation is fenced (KIP-345).

@@ -7,19 +7,20 @@
 
 mod facts;
 mod members;
+mod subscriptions;
 
 use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::sync::Arc;
 
-pub(crate) use facts::{ByMember, ENTRY_BYTES, FactOf, Facts, put};
-pub use facts::{Fact, HeldPartitions, Holding, MemberState, TargetEpoch};
+pub(crate) use facts::{FactOf, Facts, put};
 pub(crate) use members::judge_instance;
+pub(crate) use subscriptions::by_readers;
 
-use crate::consumer::ClassicOffer;
-use crate::ledger::GroupType;
-use crate::record::Record;
-use crate::shard::{Cause, Context, Happening};
+use crate::event::{Cause, Happening};
+use crate::group_type::GroupType;
+use crate::record::{ClassicOffer, Fact, Holding, MemberState, Record, TargetEpoch};
+use crate::step::Context;
 use crate::tally::Tally;
 use crate::time::Now;
 use crate::watch::Watch;

@@ -2,15 +2,18 @@
 
 use std::sync::Arc;
 
+use super::GroupShard;
 use super::members::check_name;
-use super::{Completion, Context, Decision, GroupEvent, GroupShard, Happening, Proposal, Step};
-use crate::consumer::{ConsumerGroup, ConsumerHeartbeat, DescribedConsumerGroup, Membership, Plan, Planning};
+use crate::consumer::{ConsumerGroup, ConsumerHeartbeat, DescribedConsumerGroup, Plan, Planning};
 use crate::error::{GroupError, WriteError};
+use crate::event::{GroupEvent, Happening};
 use crate::group::Group;
 use crate::ledger::LedgerGroup;
+use crate::membership::Membership;
 use crate::record::Record;
 use crate::request::Answer;
 use crate::share::ShareGroup;
+use crate::step::{Completion, Context, Decision, Proposal, Step};
 use crate::streams::StreamsGroup;
 use crate::time::Now;
 

@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{Completion, Decision, GroupShard, Step};
+use super::GroupShard;
 use crate::group::{Group, Phase};
 use crate::ledger::{CommittedOffset, LedgerGroup, OffsetPlace, RetentionFrom};
 use crate::record::Record;
+use crate::step::{Completion, Decision, Step};
 use crate::time::Now;
 use model::Uuid;
 

@@ -6,12 +6,11 @@ use std::sync::Arc;
 
 use wire::records::EndTransactionMarker;
 
-use super::step::{Completion, Proposal, Write};
 use crate::error::{GroupError, WriteError};
 use crate::queue::WriteQueue;
-use crate::record::Record;
+use crate::record::{ProducerIdentity, Record};
 use crate::request::{Answer, FetchOffsets};
-use crate::transaction::ProducerIdentity;
+use crate::step::{Completion, Proposal, Write};
 
 /// One write.
 #[derive(Debug)]

@@ -7,7 +7,8 @@ use model::TopicPartition;
 
 use super::GroupShard;
 use crate::group::Group;
-use crate::ledger::{GroupType, LedgerGroup};
+use crate::group_type::GroupType;
+use crate::ledger::LedgerGroup;
 use crate::request::{DescribedGroup, GroupFilter, GroupStanding, ListedGroup};
 
 impl GroupFilter {

@@ -6,16 +6,19 @@ use bytes::Bytes;
 use model::Uuid;
 use wire::records::{Batch, ControlRecordType, DecompressionLimit, RecordError};
 
-use super::{Cause, Completion, Decision, GroupEvent, GroupShard, Marker, Step, Write};
-use crate::batch::{EncodeBatchError, Passed, ValueVersions, encode_write, replay};
+use super::GroupShard;
+use crate::batch::{EncodeBatchError, Passed, encode_write, replay};
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
 use crate::error::{GroupError, WriteError};
+use crate::event::{Cause, GroupEvent};
 use crate::group::Group;
+use crate::ledger::Marker;
 use crate::machine::Machine;
-use crate::record::Record;
+use crate::record::{Record, ValueVersions};
 use crate::request::Answer;
 use crate::share::ShareGroup;
+use crate::step::{Completion, Decision, Step, Write};
 use crate::streams::StreamsGroup;
 use crate::time::Now;
 

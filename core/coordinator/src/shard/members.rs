@@ -2,16 +2,18 @@
 
 use std::sync::Arc;
 
+use super::GroupShard;
 use super::recorded::Recorded;
 use super::room::seat_bytes;
-use super::{Completion, Context, Decision, GroupShard, Step};
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
 use crate::error::GroupError;
 use crate::group::Group;
-use crate::ledger::{GroupType, LedgerGroup};
+use crate::group_type::GroupType;
+use crate::ledger::LedgerGroup;
 use crate::record::{GroupMetadata, Record};
 use crate::request::{Answer, Heartbeat, JoinGroup, JoinRefused, LeaveGroup, LeftMember, SyncGroup};
+use crate::step::{Completion, Context, Decision, Step};
 use crate::time::Now;
 
 impl<T> GroupShard<T> {

@@ -2,7 +2,6 @@
 //! between the two.
 
 mod consumers;
-mod event;
 mod expiry;
 mod flight;
 mod listing;
@@ -13,51 +12,27 @@ mod recorded;
 mod removal;
 mod room;
 mod shares;
-mod step;
 mod streams;
 
 use std::sync::Arc;
 
-use wire::records::{ControlRecordType, EndTransactionMarker};
-
-pub use event::{Cause, GroupEvent, Happening, abridged};
 use expiry::Doomed;
 use flight::Flights;
 use removal::Removals;
 use room::Room;
-use step::refuse_all;
-pub(crate) use step::{Completion, Context, Decision, Proposal};
-pub use step::{Step, Write};
 
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerGroup;
 use crate::error::{GroupError, WriteError};
 use crate::group::Group;
-use crate::ledger::Ledger;
+use crate::ledger::{Ledger, Marker};
 use crate::machine::Machine;
 use crate::record::Record;
 use crate::request::Answer;
 use crate::share::ShareGroup;
+use crate::step::{Completion, Context, Decision, Step, refuse_all};
 use crate::streams::StreamsGroup;
 use crate::time::Now;
-
-/// How a transaction ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Marker {
-    /// What it wrote takes effect.
-    Commit,
-    /// What it wrote is forgotten.
-    Abort,
-}
-
-impl Marker {
-    fn of(marker: EndTransactionMarker) -> Marker {
-        match marker.kind {
-            ControlRecordType::Commit => Marker::Commit,
-            _ => Marker::Abort,
-        }
-    }
-}
 
 /// The coordinator of the groups of one partition. `T` is what an answer is addressed to.
 #[derive(Debug)]

@@ -5,17 +5,18 @@ use std::sync::Arc;
 use model::Uuid;
 use wire::records::EndTransactionMarker;
 
-use super::{Completion, Decision, GroupEvent, GroupShard, Happening, Step};
+use super::GroupShard;
 use crate::config::GroupConfig;
 use crate::error::{GroupError, WriteError};
+use crate::event::{GroupEvent, Happening};
 use crate::ledger::{CommittedOffset, LedgerGroup};
-use crate::record::{OffsetCommit, Record};
+use crate::record::{OffsetCommit, ProducerIdentity, Record};
 use crate::request::{
     Answer, CommitOffsets, FetchOffsets, FetchedOffset, FetchedTopic, GivenOffset, MetadataTooLarge,
     OffsetToCommit, Stability, TopicToFetch, UnstableOffset,
 };
+use crate::step::{Completion, Decision, Step};
 use crate::time::Now;
-use crate::transaction::ProducerIdentity;
 
 /// About what the record of an offset takes beside its texts.
 const RECORD_BYTES: usize = 64;

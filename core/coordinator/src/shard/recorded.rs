@@ -4,14 +4,15 @@
 
 use std::sync::Arc;
 
+use super::GroupShard;
 use super::room::{Occupant, Room};
-use super::{Completion, Context, Decision, GroupShard, Step};
 use crate::config::GroupConfig;
 use crate::error::GroupError;
-use crate::ledger::GroupType;
+use crate::group_type::GroupType;
 use crate::record::Record;
 use crate::recorded::{Kind, RecordedGroup};
 use crate::request::Answer;
+use crate::step::{Completion, Context, Decision, Step};
 use crate::time::Now;
 
 /// A group that is not classic, whatever its kind.

@@ -6,12 +6,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::GroupShard;
 use super::expiry::{in_batches, offset_tombstone};
-use super::{Completion, Decision, GroupShard, Step};
 use crate::error::GroupError;
 use crate::group::Phase;
 use crate::record::Record;
 use crate::request::{Answer, DeleteOffsets, SubscribedTopic};
+use crate::step::{Completion, Decision, Step};
 use crate::time::Now;
 
 /// Removals whose records are under way, by number.

@@ -7,12 +7,13 @@ use std::sync::Arc;
 
 use model::Uuid;
 
+use super::GroupShard;
 use super::members::check_name;
-use super::{Context, Decision, GroupShard, Step};
-use crate::consumer::PartitionId;
 use crate::error::GroupError;
-use crate::request::Answer;
-use crate::share::{DescribedShareGroup, Errand, Setback, ShareGroup, ShareHeartbeat};
+use crate::record::PartitionId;
+use crate::request::{Answer, Errand};
+use crate::share::{DescribedShareGroup, Setback, ShareGroup, ShareHeartbeat};
+use crate::step::{Context, Decision, Step};
 use crate::time::Now;
 
 impl<T> GroupShard<T> {
@@ -37,7 +38,7 @@ impl<T> GroupShard<T> {
         described.ok_or_else(|| self.missing(id, GroupError::NoShareGroup))
     }
 
-    /// What the host is to do after [`Happening::ErrandDue`](super::Happening::ErrandDue).
+    /// What the host is to do after [`Happening::ErrandDue`](crate::Happening::ErrandDue).
     pub fn share_errand(&mut self, now: Now, id: &Arc<str>, token: T) -> Step<T> {
         self.ask_recorded(now, id, token, |shard, decision| {
             Answer::Errand(

@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
+use super::GroupShard;
 use super::members::check_name;
-use super::{Context, Decision, GroupShard, Step};
 use crate::consumer::ConsumerHeartbeat;
 use crate::error::GroupError;
+use crate::membership::StreamsMembership;
 use crate::request::Answer;
+use crate::step::{Context, Decision, Step};
 use crate::streams::{
-    DescribeTopology, DescribedStreamsGroup, StreamsGroup, StreamsHeartbeat, StreamsMembership, StreamsPlan,
-    StreamsPlanning,
+    DescribeTopology, DescribedStreamsGroup, StreamsGroup, StreamsHeartbeat, StreamsPlan, StreamsPlanning,
 };
 use crate::time::Now;
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::consumer::{PartitionId, Partitions};
+use crate::record::{PartitionId, Partitions};
 
 /// Partitions that the same members subscribe to.
 pub(super) struct Pool {

@@ -9,35 +9,20 @@ use std::sync::{Arc, Weak};
 
 use model::Uuid;
 
-use super::facts::add;
-use super::{ShareFact, ShareGroup, StatePartitions};
+use super::ShareGroup;
 use crate::catalog::Catalog;
-use crate::consumer::{PartitionId, Partitions};
 use crate::error::GroupError;
-use crate::shard::{Context, Happening};
+use crate::event::Happening;
+use crate::record::{PartitionId, Partitions, ShareFact, StatePartitions, add};
+use crate::request::Errand;
 use crate::share_state::NOT_BEGUN;
+use crate::step::Context;
 
 /// Between two calls for an errand; after each one that fails twice that, up to half a minute.
 pub(super) const PAUSE_MS: i32 = 1_000;
 const PAUSE_DOUBLINGS: u32 = 5;
 /// No state that another has left drives the group's epoch beyond this.
 const EPOCH_LEAP_MAX: i32 = i32::MAX / 2;
-
-/// What the host is to ask of the share coordinator, and to report on. Dropped, it counts as not done.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Errand {
-    /// The group.
-    pub group: Arc<str>,
-    /// The epoch of the state that is begun: it fences whoever has read an older one.
-    pub state_epoch: i32,
-    /// Where the committed records of the group's shard ended when it left: see [`StateRequest::AsOf`](crate::StateRequest::AsOf).
-    pub group_log_end: i64,
-    /// The partitions whose state is to begin, and at which offsets.
-    pub initialize: BTreeMap<PartitionId, i64>,
-    /// Those whose state is to go.
-    pub delete: Partitions,
-    ticket: Arc<()>,
-}
 
 /// Why an errand was not done for a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

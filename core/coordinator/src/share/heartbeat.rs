@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{ShareFact, ShareGroup};
+use super::ShareGroup;
 use crate::config::GroupConfig;
-use crate::consumer::{Membership, Subscriber, TopicNames, by_topic, impatient_ms};
+use crate::consumer::impatient_ms;
 use crate::error::GroupError;
-use crate::recorded::Holding;
-use crate::shard::Context;
+use crate::membership::Membership;
+use crate::record::{Holding, ShareFact, Subscriber, TopicNames, by_topic};
+use crate::step::Context;
 
 /// A member joins, is alive, or leaves. What is `None` is as it was.
 #[derive(Clone, Debug, Default)]

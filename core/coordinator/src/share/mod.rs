@@ -11,21 +11,19 @@ mod errands;
 mod facts;
 mod heartbeat;
 mod plan;
-pub(crate) mod record;
 
 use std::sync::Arc;
 
-pub use errands::{Errand, Setback};
+pub use errands::Setback;
 pub(crate) use facts::Shares;
-pub use facts::{ShareFact, StatePartitions, StateTopic, StateTopics};
 pub use heartbeat::ShareHeartbeat;
 
 use crate::config::GroupConfig;
-use crate::consumer::{DescribedConsumer, GroupEpoch, Partitions, Subscriber, Subscribing};
-use crate::ledger::GroupType;
-use crate::record::Record;
-use crate::recorded::{Facts, HeldPartitions, Kind, RecordedGroup};
-use crate::shard::Context;
+use crate::consumer::{DescribedConsumer, Subscribing};
+use crate::group_type::GroupType;
+use crate::record::{GroupEpoch, HeldPartitions, Partitions, Record, ShareFact, StatePartitions, Subscriber};
+use crate::recorded::{Facts, Kind, RecordedGroup};
+use crate::step::Context;
 use crate::time::Now;
 
 /// What clients call the one way in which share groups are assigned.

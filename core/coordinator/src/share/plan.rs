@@ -4,14 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::ShareGroup;
 use super::assignor::{self, Pool};
-use super::facts::add;
-use super::{ShareGroup, StatePartitions};
-use crate::catalog::{Catalog, TopicShape};
-use crate::config::GroupConfig;
-use crate::consumer::{FULL_MS, Partitions, by_readers, hash};
-use crate::recorded::ENTRY_BYTES;
-use crate::shard::{Context, Happening};
+use crate::catalog::{Catalog, TopicShape, hash};
+use crate::config::{ENTRY_BYTES, GroupConfig};
+use crate::consumer::FULL_MS;
+use crate::event::Happening;
+use crate::record::{Partitions, StatePartitions, add};
+use crate::recorded::by_readers;
+use crate::step::Context;
 
 /// What a group remembers of its looks at the topics, and of its assignments.
 #[derive(Debug, Default)]

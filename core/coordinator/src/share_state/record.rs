@@ -8,8 +8,7 @@ use wire::internal::share_state::{ShareSnapshotKey, ShareSnapshotValue, ShareUpd
 use wire::{EncodeError, Keyed};
 
 use super::{ShareKey, ShareState, StateBatch};
-use crate::consumer::record::{read, write};
-use crate::record::{DecodeRecordError, RecordBytes, shared, text};
+use crate::record::{DecodeRecordError, RecordBytes, read, shared, text, write};
 
 /// The whole state of a share partition: no record before it is needed.
 #[derive(Clone, Debug, PartialEq, Eq)]

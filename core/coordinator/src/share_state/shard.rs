@@ -16,12 +16,13 @@ use super::{
     ShareAnswer, ShareConfig, ShareKey, ShareRecord, ShareState, ShareStateError, StateBatch, StateEntry,
     StateRequest,
 };
-use crate::batch::{EncodeBatchError, Passed, ValueVersions, encode_records, replay};
+use crate::batch::{EncodeBatchError, Passed, encode_records, replay};
 use crate::config::GroupConfig;
 use crate::error::WriteError;
 use crate::machine::Machine;
 use crate::queue::WriteQueue;
-use crate::shard::{Step, Write};
+use crate::record::ValueVersions;
+use crate::step::{Step, Write};
 use crate::time::Now;
 
 type Outcome<T> = Step<T, ShareAnswer, ShareRecord, Infallible>;

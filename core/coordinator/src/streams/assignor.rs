@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::facts::{Role, TaskId, Tasks};
+use crate::record::{Role, TaskId, Tasks};
 
 /// A member, as far as assigning goes.
 #[derive(Debug)]

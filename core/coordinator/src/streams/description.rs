@@ -8,7 +8,7 @@ use bytes::Bytes;
 use super::StreamsGroup;
 use crate::config::GroupConfig;
 use crate::error::GroupError;
-use crate::shard::Context;
+use crate::step::Context;
 
 /// A member that was asked may not be able to answer: after this, the next one is asked.
 const ASK_AGAIN_MS: i32 = 30_000;

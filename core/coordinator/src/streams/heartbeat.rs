@@ -3,15 +3,17 @@
 
 use std::sync::Arc;
 
-use super::facts::{Endpoint, Role, StreamsFact, TaskId, Tasks, Worker, Workload, topology_bytes};
+use super::StreamsGroup;
+use super::facts::topology_bytes;
 use super::progress::TaskOffsets;
-use super::reply::StreamsMembership;
-use super::topology::{Pairs, Topology};
-use super::{StreamsGroup, StreamsSettings};
+use crate::catalog::StreamsSettings;
 use crate::config::GroupConfig;
 use crate::consumer::ConsumerHeartbeat;
 use crate::error::GroupError;
-use crate::shard::Context;
+use crate::membership::StreamsMembership;
+use crate::record::{Endpoint, Role, StreamsFact, TaskId, Tasks, Worker, Workload};
+use crate::step::Context;
+use crate::topology::{Pairs, Topology};
 
 const JOINS: i32 = ConsumerHeartbeat::JOINS;
 const PAUSES: i32 = ConsumerHeartbeat::PAUSES;

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use super::facts::{Role, Streams, TaskId, Worker, Workload};
-use crate::consumer::fnv;
+use super::facts::Streams;
+use crate::catalog::fnv;
+use crate::record::{Role, TaskId, Worker, Workload};
 use crate::recorded::Facts;
 use crate::tally::Tally;
 

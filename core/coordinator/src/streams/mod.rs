@@ -9,14 +9,10 @@ mod description;
 mod facts;
 mod heartbeat;
 mod index;
-mod layout;
 mod plan;
 mod progress;
 mod reconcile;
-pub(crate) mod record;
 mod reply;
-mod status;
-mod topology;
 mod view;
 
 use std::sync::Arc;
@@ -25,63 +21,25 @@ use model::SharedMap;
 
 pub use description::DescribeTopology;
 pub(crate) use facts::Streams;
-pub use facts::{
-    Endpoint, HeldTasks, Role, StreamsEpoch, StreamsFact, TaskId, Tasks, Worker, Workload, by_subtopology,
-};
-use facts::{TASK_BYTES, topology_bytes};
+use facts::topology_bytes;
 pub use heartbeat::StreamsHeartbeat;
-pub use layout::Layout;
 pub use plan::{StreamsPlan, StreamsPlanning};
 pub use progress::{Progress, TaskOffsets};
-pub use record::read_topology;
-pub use reply::{Endpoints, StreamsMembership};
-pub use status::Status;
-pub use topology::{Copartitioned, InternalTopic, InvalidTopology, Pairs, Subtopology, Topology};
 pub use view::{DescribedStreamsGroup, DescribedWorker};
 
-use crate::catalog::Timing;
+use crate::catalog::StreamsSettings;
 use crate::config::GroupConfig;
-use crate::ledger::GroupType;
-use crate::record::Record;
-use crate::recorded::{Fact, Facts, Kind, RecordedGroup, put};
-use crate::shard::Context;
+use crate::group_type::GroupType;
+use crate::record::{
+    Fact, HeldTasks, Record, StreamsEpoch, StreamsFact, TASK_BYTES, Tasks, Worker, Workload,
+};
+use crate::recorded::{Facts, Kind, RecordedGroup, put};
+use crate::step::Context;
 use crate::time::Now;
+use crate::topology::{Layout, Pairs, Topology};
 
 /// After a member has gone or a write has failed, the group is looked at so soon.
 const SOON_MS: i32 = 1_000;
-
-/// What holds for a streams group.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct StreamsSettings {
-    /// Its times.
-    pub timing: Timing,
-    /// How long a group that was empty waits for more members.
-    pub initial_delay_ms: i32,
-    /// How often members are to say how far their tasks are.
-    pub task_offset_interval_ms: i32,
-    /// Copies of each task with state.
-    pub standbys: usize,
-    /// How many tasks are warmed up at a time; with none they move cold.
-    pub warmups: usize,
-    /// How many records a member may lack of a task that it takes over.
-    pub acceptable_lag: i64,
-    /// The keys of tags that members should have.
-    pub rack_tags: Vec<Arc<str>>,
-}
-
-impl Default for StreamsSettings {
-    fn default() -> StreamsSettings {
-        StreamsSettings {
-            timing: Timing::default(),
-            initial_delay_ms: 3_000,
-            task_offset_interval_ms: 60_000,
-            standbys: 0,
-            warmups: 2,
-            acceptable_lag: 10_000,
-            rack_tags: Vec::new(),
-        }
-    }
-}
 
 impl StreamsSettings {
     /// Those whose change calls for another assignment, as the log names them.

@@ -9,15 +9,18 @@ use std::sync::Arc;
 
 use model::SharedMap;
 
+use super::StreamsGroup;
 use super::assignor::{Candidate, Placement, assign, targets};
-use super::facts::{Role, Streams, TASK_BYTES, TaskId, Tasks};
-use super::layout::Layout;
+use super::facts::Streams;
 use super::progress::{Progress, Read};
-use super::{StreamsGroup, StreamsSettings};
+use crate::catalog::StreamsSettings;
 use crate::config::GroupConfig;
 use crate::consumer::{FULL_MS, SMALL};
+use crate::event::Happening;
+use crate::record::{Role, TASK_BYTES, TaskId, Tasks};
 use crate::recorded::Facts;
-use crate::shard::{Context, Happening};
+use crate::step::Context;
+use crate::topology::Layout;
 
 /// What a group remembers of its plans.
 #[derive(Debug, Default)]

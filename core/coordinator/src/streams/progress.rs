@@ -6,11 +6,12 @@ use std::sync::Arc;
 
 use model::SharedMap;
 
-use super::facts::{Role, TASK_BYTES, TaskId};
-use super::{StreamsGroup, StreamsSettings};
+use super::StreamsGroup;
+use crate::catalog::StreamsSettings;
 use crate::config::GroupConfig;
+use crate::record::{Role, TASK_BYTES, TaskId};
 use crate::request::CommitOffsets;
-use crate::shard::Context;
+use crate::step::Context;
 use crate::time::Now;
 
 /// For each task the sum of offsets over its changelogs.

@@ -6,9 +6,8 @@
 use std::sync::Arc;
 
 use super::StreamsGroup;
-use super::facts::{HeldTasks, Role, TaskId, Tasks, Workload, roles};
-use crate::recorded::MemberState;
-use crate::shard::Context;
+use crate::record::{HeldTasks, MemberState, Role, TaskId, Tasks, Workload, roles};
+use crate::step::Context;
 
 /// Whether a member may still run any of these. It runs `owned`: or anything, if it does not say.
 fn may_run(revoking: &HeldTasks, owned: Option<&Tasks>) -> bool {

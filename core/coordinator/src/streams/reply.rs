@@ -1,78 +1,16 @@
 //! What a member of a streams group is told.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::facts::{Endpoint, Role, Tasks, Worker, Workload};
+use super::StreamsGroup;
 use super::heartbeat::StreamsHeartbeat;
-use super::layout::Layout;
-use super::status::Status;
-use super::topology::Topology;
-use super::{StreamsGroup, StreamsSettings};
+use crate::catalog::StreamsSettings;
 use crate::config::GroupConfig;
 use crate::consumer::impatient_ms;
-use crate::recorded::{ByMember, MemberState};
-use crate::shard::Context;
-
-/// The answer to a heartbeat. To one that left only the epoch means something.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct StreamsMembership {
-    /// Its epoch.
-    pub epoch: i32,
-    /// When to come again.
-    pub heartbeat_interval_ms: i32,
-    /// How often to say how far its tasks are.
-    pub task_offset_interval_ms: i32,
-    /// It says so at once of a task that it has warmed up to within so many records.
-    pub acceptable_lag: i64,
-    /// What it may run; `None` where it knows.
-    pub tasks: Option<Tasks>,
-    /// What is amiss.
-    pub statuses: Vec<Status>,
-    /// Changes with the endpoints.
-    pub endpoints_epoch: i32,
-    /// Who answers queries for what; `None` where it knows.
-    pub endpoints: Option<Endpoints>,
-    /// Has the topics that the host is to make.
-    pub layout: Arc<Layout>,
-    /// Whether it is to send a description of its topology.
-    pub is_to_describe: bool,
-}
-
-/// Members that answer interactive queries, as they were at one moment.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Endpoints {
-    members: ByMember<Worker>,
-    workloads: ByMember<Workload>,
-    topology: Arc<Topology>,
-    layout: Arc<Layout>,
-}
-
-impl Endpoints {
-    /// For each endpoint, by topic, the partitions that its tasks in one role read. It is as large as the application.
-    pub fn partitions(&self, role: Role) -> BTreeMap<&Endpoint, BTreeMap<&Arc<str>, Vec<i32>>> {
-        let mut all: BTreeMap<_, BTreeMap<_, Vec<i32>>> = BTreeMap::new();
-        for (id, member) in self.members.iter() {
-            let Some(endpoint) = &member.endpoint else {
-                continue;
-            };
-            let topics = all.entry(endpoint).or_default();
-            let tasks = self.workloads.get(id).into_iter().flat_map(|held| held.tasks());
-            for ((id, partition), _) in tasks.filter(|(_, it)| **it == role) {
-                let inputs = self
-                    .topology
-                    .subtopologies
-                    .get(id)
-                    .into_iter()
-                    .flat_map(|it| it.inputs());
-                for topic in inputs.filter(|topic| Some(*partition) < self.layout.partitions(topic)) {
-                    topics.entry(topic).or_default().push(*partition);
-                }
-            }
-        }
-        all
-    }
-}
+use crate::membership::{Endpoints, StreamsMembership};
+use crate::record::{MemberState, Workload};
+use crate::step::Context;
+use crate::topology::Status;
 
 impl StreamsGroup {
     /// The member had `before` when its heartbeat came.

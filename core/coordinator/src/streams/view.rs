@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{Layout, Progress, StreamsGroup, Tasks, Topology, Worker, Workload};
-use crate::consumer::TopicNames;
+use super::{Progress, StreamsGroup};
 use crate::error::GroupError;
+use crate::record::{Tasks, TopicNames, Worker, Workload};
 use crate::request::CommitOffsets;
+use crate::topology::{Layout, Topology};
 
 /// A streams group as described.
 #[derive(Clone, Debug, PartialEq, Eq)]

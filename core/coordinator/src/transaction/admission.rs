@@ -8,7 +8,8 @@ use std::collections::BTreeSet;
 
 use model::{ErrorCode, ProducerEpoch, ProducerId};
 
-use super::{ProducerIdentity, TransactionVersion};
+use crate::catalog::TransactionVersion;
+use crate::record::ProducerIdentity;
 
 /// The producers of one partition whose coordinator is being asked.
 #[derive(Debug, Default)]

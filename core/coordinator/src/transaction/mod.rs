@@ -18,8 +18,9 @@ use std::sync::Arc;
 
 use model::{ProducerEpoch, ProducerId};
 
-use crate::catalog::{Catalog, NoTopics};
+use crate::catalog::{Catalog, NoTopics, TransactionVersion};
 use crate::error::WriteError;
+use crate::record::ProducerIdentity;
 pub use admission::{Admissions, Inquiry};
 pub use record::TransactionRecord;
 pub use shard::TransactionShard;
@@ -71,28 +72,6 @@ impl TransactionState {
             TransactionState::PrepareCommit | TransactionState::PrepareAbort
         )
     }
-}
-
-/// How clients speak of transactions: with `V2` each end begins a new epoch, and a produce adds its partition by itself
-/// (KIP-890).
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-#[repr(i16)]
-pub enum TransactionVersion {
-    /// Epochs change with InitProducerId only.
-    V0 = 0,
-    /// The same, in other records.
-    V1 = 1,
-    /// With each end.
-    V2 = 2,
-}
-
-/// A producer at a time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ProducerIdentity {
-    /// Its id.
-    pub id: ProducerId,
-    /// Its epoch: a newer one takes over.
-    pub epoch: ProducerEpoch,
 }
 
 /// A partition that a transaction writes to.

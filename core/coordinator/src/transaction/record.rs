@@ -9,9 +9,9 @@ use wire::internal::transactions::{PartitionsSchema, TransactionLogKey, Transact
 use wire::internal::{from_key_bytes, key_type, to_key_bytes, to_versioned_bytes};
 use wire::{EncodeError, Keyed, Str};
 
-use super::{ProducerIdentity, Transaction, TransactionState, TransactionVersion};
-use crate::batch::ValueVersions;
-use crate::record::{DecodeRecordError, RecordBytes, versioned};
+use super::{Transaction, TransactionState};
+use crate::catalog::TransactionVersion;
+use crate::record::{DecodeRecordError, ProducerIdentity, RecordBytes, ValueVersions, versioned};
 
 /// What becomes of a transactional id; `None` forgets it.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 
 use model::{ProducerEpoch, ProducerId};
 
-use super::{
-    AddPartitions, EndTransaction, InitProducer, ProducerIdentity, Transaction, TransactionError,
-    TransactionState, TransactionVersion,
-};
+use super::{AddPartitions, EndTransaction, InitProducer, Transaction, TransactionError, TransactionState};
+use crate::catalog::TransactionVersion;
+use crate::record::ProducerIdentity;
 
 /// The last epoch that a producer gets. One more is left to shut it out: that is in markers and in the log, but is never
 /// given to a client nor taken from one, for nothing could shut that one out.

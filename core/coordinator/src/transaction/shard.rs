@@ -13,11 +13,12 @@ use super::{
     AddPartitions, EndTransaction, Ending, InitProducer, Transaction, TransactionAnswer, TransactionConfig,
     TransactionError, TransactionEvent, TransactionRecord, TransactionState,
 };
-use crate::batch::{EncodeBatchError, Passed, ValueVersions, encode_records, replay};
+use crate::batch::{EncodeBatchError, Passed, encode_records, replay};
 use crate::error::WriteError;
 use crate::machine::Machine;
 use crate::queue::WriteQueue;
-use crate::shard::{Step, Write};
+use crate::record::ValueVersions;
+use crate::step::{Step, Write};
 use crate::time::Now;
 
 type Outcome<T> = Step<T, TransactionAnswer, TransactionRecord, TransactionEvent>;

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use coordinator::{DecodeRecordError, GroupConfig, GroupShard, Machine, Record, encode_batch};
 use wire::records::{Batch, DecompressionLimit, batches};
 
-use crate::stage::Stage;
+use crate::stage::{Stage, without_delay};
 
 const LOG: &[u8] = include_bytes!("golden/consumer_offsets.log");
 
@@ -70,10 +70,7 @@ fn only_classic_groups_are_described_here() {
 #[test]
 fn the_classic_group_goes_on_at_its_generation() {
     check(
-        GroupConfig {
-            initial_rebalance_delay_ms: 0,
-            ..GroupConfig::default()
-        },
+        without_delay(),
         &["a: join v3 g=golden-group"],
         &["a: joined 3 range leader=a1 [a1]"],
     );
@@ -82,10 +79,7 @@ fn the_classic_group_goes_on_at_its_generation() {
 #[test]
 fn a_deserted_group_of_another_protocol_makes_room_for_a_classic_one_and_keeps_its_offsets() {
     check(
-        GroupConfig {
-            initial_rebalance_delay_ms: 0,
-            ..GroupConfig::default()
-        },
+        without_delay(),
         &[
             "a: join somebody g=golden-next",
             "a: join v3 g=golden-next",

@@ -1,15 +1,6 @@
 //! JoinGroup: who gets in, who leads, which protocol is chosen.
 
-use coordinator::GroupConfig;
-
-use crate::stage::{check, check_with};
-
-fn without_delay() -> GroupConfig {
-    GroupConfig {
-        initial_rebalance_delay_ms: 0,
-        ..GroupConfig::default()
-    }
-}
+use crate::stage::{check, check_with, without_delay};
 
 #[test]
 fn a_member_without_an_id_is_given_one_and_must_come_back() {

@@ -1,18 +1,6 @@
 //! Heartbeat and LeaveGroup.
 
-use coordinator::GroupConfig;
-
-use crate::stage::check_with;
-
-fn check(script: &str) {
-    check_with(
-        GroupConfig {
-            initial_rebalance_delay_ms: 0,
-            ..GroupConfig::default()
-        },
-        script,
-    );
-}
+use crate::stage::check_undelayed as check;
 
 #[test]
 fn the_last_member_leaves_an_empty_group_behind() {

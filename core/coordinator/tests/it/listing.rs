@@ -1,16 +1,11 @@
 //! ListGroups and DescribeGroups.
 
-use coordinator::GroupConfig;
-
-use crate::stage::{check, check_with};
+use crate::stage::{check, check_with, without_delay};
 
 #[test]
 fn groups_are_listed_by_state_and_type_in_any_case() {
     check_with(
-        GroupConfig {
-            initial_rebalance_delay_ms: 0,
-            ..GroupConfig::default()
-        },
+        without_delay(),
         "
 a: join v3 g=completing
     a: joined 1 range leader=a1 [a1]

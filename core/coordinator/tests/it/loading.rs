@@ -2,17 +2,7 @@
 
 use coordinator::GroupConfig;
 
-use crate::stage::check_with;
-
-fn check(script: &str) {
-    check_with(
-        GroupConfig {
-            initial_rebalance_delay_ms: 0,
-            ..GroupConfig::default()
-        },
-        script,
-    );
-}
+use crate::stage::{check_undelayed as check, check_with};
 
 #[test]
 fn groups_and_offsets_are_back_and_everybody_has_a_fresh_session() {

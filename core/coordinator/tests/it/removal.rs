@@ -1,17 +1,9 @@
 //! What administrators have a group forget.
 
-use coordinator::{GroupConfig, Protocol};
+use coordinator::Protocol;
 
 use crate::expiry::subscription_bytes;
-use crate::stage::{Stage, check_with};
-
-fn check(script: &str) {
-    let config = GroupConfig {
-        initial_rebalance_delay_ms: 0,
-        ..GroupConfig::default()
-    };
-    check_with(config, script);
-}
+use crate::stage::{Stage, check_undelayed as check, without_delay};
 
 #[test]
 fn a_group_that_is_deleted_leaves_nothing() {
@@ -133,10 +125,7 @@ x: forget t-0 g=unknown
 
 #[test]
 fn offsets_of_topics_that_members_read_stay() {
-    let mut stage = Stage::new(GroupConfig {
-        initial_rebalance_delay_ms: 0,
-        ..GroupConfig::default()
-    });
+    let mut stage = Stage::new(without_delay());
     stage.join_offering(vec![Protocol {
         name: "range".into(),
         metadata: subscription_bytes("used"),

@@ -781,3 +781,16 @@ fn show_described(described: Option<coordinator::DescribedGroup>) -> String {
         group.state, &*group.protocol_type, &*group.protocol
     )
 }
+
+/// The default configuration with `group.initial.rebalance.delay.ms=0`.
+pub(crate) fn without_delay() -> GroupConfig {
+    GroupConfig {
+        initial_rebalance_delay_ms: 0,
+        ..GroupConfig::default()
+    }
+}
+
+/// Runs a script with [`without_delay`].
+pub(crate) fn check_undelayed(script: &str) {
+    check_with(without_delay(), script);
+}

@@ -2,17 +2,7 @@
 
 use coordinator::{GroupConfig, Machine, Now};
 
-use crate::stage::{Stage, check_with};
-
-fn check(script: &str) {
-    check_with(
-        GroupConfig {
-            initial_rebalance_delay_ms: 0,
-            ..GroupConfig::default()
-        },
-        script,
-    );
-}
+use crate::stage::{Stage, check_undelayed as check, check_with};
 
 #[test]
 fn a_static_member_needs_no_second_join() {

@@ -2,17 +2,7 @@
 
 use coordinator::{GroupConfig, Machine};
 
-use crate::stage::{Stage, check_with};
-
-fn check(script: &str) {
-    check_with(
-        GroupConfig {
-            initial_rebalance_delay_ms: 0,
-            ..GroupConfig::default()
-        },
-        script,
-    );
-}
+use crate::stage::{Stage, check_undelayed as check, without_delay};
 
 #[test]
 fn a_silent_member_is_out_after_its_session_timeout() {
@@ -226,10 +216,7 @@ at 10000
 
 #[test]
 fn deadlines_go_by_the_steady_clock() {
-    let mut stage = Stage::new(GroupConfig {
-        initial_rebalance_delay_ms: 0,
-        ..GroupConfig::default()
-    });
+    let mut stage = Stage::new(without_delay());
     stage.run("a: join v3 session=10000");
     stage.run("a: sync a1 1 a1=x");
     stage.output.clear();
@@ -243,10 +230,7 @@ fn deadlines_go_by_the_steady_clock() {
 
 #[test]
 fn what_happens_to_a_group_is_told() {
-    let mut stage = Stage::new(GroupConfig {
-        initial_rebalance_delay_ms: 0,
-        ..GroupConfig::default()
-    });
+    let mut stage = Stage::new(without_delay());
     for line in [
         "a: join v3",
         "a: sync a1 1 a1=x",

@@ -1,8 +1,10 @@
-//! The facts of share groups from and to Apache Kafka's bytes.
+//! The records of share groups, and their encoding in Kafka's format.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use model::Uuid;
 use wire::internal::share_groups::{
     ShareGroupCurrentMemberAssignmentKey as HoldingKey,
     ShareGroupCurrentMemberAssignmentValue as HoldingValue, ShareGroupMemberMetadataKey as MemberKey,
@@ -16,14 +18,74 @@ use wire::internal::share_groups::{
 };
 use wire::{EncodeError, Keyed};
 
-use super::facts::add;
-use super::{ShareFact, StatePartitions, StateTopics};
-use crate::consumer::record::{read, write};
-use crate::consumer::{GroupEpoch, Partitions, Subscriber, by_topic};
-use crate::record::{DecodeRecordError, Record, RecordBytes, shared, text};
-use crate::recorded::{Fact, Holding, TargetEpoch};
+use super::consumer::{GroupEpoch, PartitionId, Partitions, Subscriber, by_topic, read, write};
+use super::fact::{Fact, HeldPartitions, Holding, TargetEpoch};
+use super::{DecodeRecordError, Record, RecordBytes, shared, text};
+use crate::config::ENTRY_BYTES;
 
-pub(crate) fn encode(group: &Arc<str>, fact: &ShareFact) -> Result<RecordBytes, EncodeError> {
+/// Some partitions of a topic.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StateTopic {
+    /// The topic's name.
+    pub name: Arc<str>,
+    /// Their indexes.
+    pub partitions: BTreeSet<i32>,
+}
+
+/// Partitions, by the id of their topic.
+pub type StateTopics = BTreeMap<Uuid, StateTopic>;
+
+/// The partitions with state at the share coordinator. Changes are recorded here first, so no state is ever orphaned.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct StatePartitions {
+    /// Partitions that may already have state.
+    pub initializing: StateTopics,
+    /// Partitions that have state. Only these are assigned.
+    pub initialized: StateTopics,
+    /// Topics whose state is being deleted, with their names.
+    pub deleting: BTreeMap<Uuid, Arc<str>>,
+}
+
+impl StatePartitions {
+    /// Whether a partition has state, or is about to.
+    pub(crate) fn knows(&self, (topic, index): PartitionId) -> bool {
+        let has = |topics: &StateTopics| {
+            topics
+                .get(&topic)
+                .is_some_and(|it| it.partitions.contains(&index))
+        };
+        has(&self.initialized) || has(&self.initializing)
+    }
+
+    /// The topics of all three sets, possibly with duplicates.
+    pub(crate) fn topics(&self) -> impl Iterator<Item = Uuid> {
+        let kept = self.initializing.keys().chain(self.initialized.keys());
+        kept.chain(self.deleting.keys()).copied()
+    }
+
+    /// The number of initialized and initializing partitions.
+    pub(crate) fn count(&self) -> usize {
+        let kept = self.initializing.values().chain(self.initialized.values());
+        kept.map(|topic| topic.partitions.len()).sum()
+    }
+
+    /// The estimated memory in bytes, assuming the longest topic names.
+    pub(crate) fn bytes(&self) -> usize {
+        self.count() * ENTRY_BYTES + self.topics().count() * 8 * ENTRY_BYTES
+    }
+}
+
+/// Adds a partition.
+pub(crate) fn add(topics: &mut StateTopics, name: &Arc<str>, (topic, index): PartitionId) {
+    let topic = topics.entry(topic).or_default();
+    topic.name = name.clone();
+    topic.partitions.insert(index);
+}
+
+/// One record of a share group. The type-specific record lists the partitions that have state.
+pub type ShareFact = Fact<GroupEpoch, Subscriber, Partitions, HeldPartitions, Option<Arc<StatePartitions>>>;
+
+pub(super) fn encode(group: &Arc<str>, fact: &ShareFact) -> Result<RecordBytes, EncodeError> {
     let group_id = text(group);
     match fact {
         ShareFact::Epoch(it) => {
@@ -56,8 +118,8 @@ pub(crate) fn encode(group: &Arc<str>, fact: &ShareFact) -> Result<RecordBytes, 
     }
 }
 
-/// A record of one of the kinds of share groups.
-pub(crate) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
+/// Decodes a share group record.
+pub(super) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
     let (group, fact) = match kind {
         EpochKey::KEY => {
             let (key, it) = read::<EpochKey, EpochValue>(key, value)?;

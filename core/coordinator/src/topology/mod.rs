@@ -1,88 +1,92 @@
-//! What an application reads and writes, as its members tell it. Lists stay in the order they came in: Apache Kafka, should it
-//! take the log over, compares them so with those of the next member.
+//! The topology of a streams application, as its members report it. Lists keep their order, because Kafka compares them in order
+//! with the next member's if it takes over the log.
+
+mod layout;
+mod status;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use model::java_string_hash;
 
-use crate::config::GroupConfig;
-use crate::recorded::ENTRY_BYTES;
+use crate::config::{ENTRY_BYTES, GroupConfig};
+pub use layout::Layout;
+pub use status::Status;
 
-/// Pairs of a key and a value.
+/// Key-value pairs.
 pub type Pairs = Vec<(Arc<str>, Arc<str>)>;
 
-/// An application, as far as its topics go.
+/// The topics that an application reads and writes.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Topology {
-    /// Rises when the application changes.
+    /// The topology epoch, bumped when the application changes.
     pub epoch: i32,
-    /// Its parts, by id.
+    /// Its subtopologies, by id.
     pub subtopologies: BTreeMap<Arc<str>, Subtopology>,
 }
 
-/// A part of an application that runs as one task a partition.
+/// A part of an application that runs as one task per partition.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Subtopology {
-    /// Topics of others that it reads.
+    /// Its source topics.
     pub sources: Vec<Arc<str>>,
     /// Repartition topics that it reads.
     pub repartition_sources: Vec<InternalTopic>,
     /// Repartition topics that it writes.
     pub repartition_sinks: Vec<Arc<str>>,
-    /// Where it keeps its state.
+    /// Its changelog topics.
     pub changelogs: Vec<InternalTopic>,
-    /// What it joins.
+    /// Its copartition groups.
     pub copartitioned: Vec<Copartitioned>,
 }
 
-/// A topic that the broker makes for an application.
+/// A topic that the broker creates for an application.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct InternalTopic {
     /// Its name.
     pub name: Arc<str>,
-    /// 0 where that follows from other topics.
+    /// 0 if derived from other topics.
     pub partitions: i32,
     /// 0 or -1 for the broker's default.
     pub replication_factor: i16,
-    /// Its settings.
+    /// Its topic configuration.
     pub configs: Pairs,
 }
 
-/// Topics that must have as many partitions as each other, by their places in the lists of a [`Subtopology`].
+/// Topics that must have equal partition counts, as indexes into the lists of a [`Subtopology`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Copartitioned {
-    /// Of [`Subtopology::sources`].
+    /// Indexes into [`Subtopology::sources`].
     pub sources: Vec<i16>,
-    /// Of [`Subtopology::repartition_sources`].
+    /// Indexes into [`Subtopology::repartition_sources`].
     pub repartition_sources: Vec<i16>,
 }
 
-/// Why a topology cannot run, whatever topics there are.
+/// Why a topology is invalid, regardless of the existing topics.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidTopology {
-    /// More than a member may say.
+    /// It exceeds the size limit.
     #[error("a topology must not exceed 2 MiB, nor a subtopology id 255 bytes")]
     TooLarge,
     /// An epoch or a number of partitions below zero.
     #[error("the topology epoch and partition counts must not be negative")]
     Negative,
-    /// Apache Kafka's tests know these words.
+    /// Kafka's tests match this message.
     #[error("Changelog topic {0} must have an undefined partition count, but it is set to {1}.")]
     SizedChangelog(Arc<str>, i32),
     /// A subtopology without tasks.
     #[error("subtopology {0} has no source topic")]
     NoInput(Arc<str>),
-    /// A committed offset would be that of two tasks.
+    /// Two tasks would share a committed offset.
     #[error("topic {0} is listed as a source more than once")]
     ReadTwice(Arc<str>),
-    /// A place beyond its list.
+    /// An index is out of range.
     #[error("subtopology {0} has a copartition group with topics that are not its sources")]
     NotRead(Arc<str>),
-    /// Apache Kafka makes maps of these lists, and fails on one that has a key twice.
+    /// Kafka turns these lists into maps, and fails on a duplicate key.
     #[error("subtopology {0} has a duplicate changelog topic, topic config or copartitioned topic")]
     Repeats(Arc<str>),
-    /// Nothing says how large a repartition topic is to be.
+    /// The partition count of a repartition topic cannot be derived.
     #[error(
         "cannot determine the partition count of repartition topic {0}: it has no writer outside a cycle"
     )]
@@ -96,7 +100,7 @@ impl Subtopology {
         self.sources.iter().chain(repartitioned)
     }
 
-    pub(super) fn internal_topics(&self) -> impl Iterator<Item = &InternalTopic> {
+    pub(crate) fn internal_topics(&self) -> impl Iterator<Item = &InternalTopic> {
         self.repartition_sources.iter().chain(&self.changelogs)
     }
 
@@ -148,14 +152,14 @@ fn repeats<E: Ord>(all: impl IntoIterator<Item = E>) -> bool {
     !all.into_iter().all(|it| seen.insert(it))
 }
 
-/// The elements at those places that a list has.
-pub(super) fn at<'a, E>(list: &'a [E], places: &'a [i16]) -> impl Iterator<Item = &'a E> {
+/// The elements at the given indexes, skipping those out of range.
+pub(crate) fn at<'a, E>(list: &'a [E], places: &'a [i16]) -> impl Iterator<Item = &'a E> {
     places
         .iter()
         .filter_map(|place| list.get(usize::try_from(*place).ok()?))
 }
 
-pub(super) fn pairs_bytes(pairs: &Pairs) -> usize {
+pub(crate) fn pairs_bytes(pairs: &Pairs) -> usize {
     let bytes = pairs
         .iter()
         .map(|(key, value)| ENTRY_BYTES + key.len() + value.len());
@@ -166,14 +170,14 @@ impl Topology {
     /// Every record of every member repeats the id of a subtopology. Kafka Streams numbers them.
     pub const MAX_ID_BYTES: usize = 255;
 
-    /// About what it takes in memory.
+    /// The estimated memory in bytes.
     pub fn bytes(&self) -> usize {
         let parts = self.subtopologies.iter();
         let bytes = parts.map(|(id, part)| 4 * ENTRY_BYTES + id.len() + part.bytes());
         ENTRY_BYTES + bytes.sum::<usize>()
     }
 
-    /// Every topic that it names; some more than once.
+    /// Every topic that it names, possibly with duplicates.
     pub fn topics(&self) -> impl Iterator<Item = &Arc<str>> {
         self.subtopologies.values().flat_map(|part| {
             let changelogs = part.changelogs.iter().map(|it| &it.name);
@@ -181,10 +185,7 @@ impl Topology {
         })
     }
 
-    /// Whether it could run.
-    ///
-    /// # Errors
-    /// The first thing that is wrong with it.
+    /// Validates the topology, and returns the first error.
     pub fn check(&self) -> Result<(), InvalidTopology> {
         let is_too_long = |id: &Arc<str>| id.len() > Topology::MAX_ID_BYTES;
         if self.bytes() > GroupConfig::MAX_MEMBER_BYTES || self.subtopologies.keys().any(is_too_long) {
@@ -208,11 +209,11 @@ impl Topology {
         }
     }
 
-    /// Subtopologies in the order in which Apache Kafka goes through them: that of a Java `HashMap` of their ids, which
-    /// clients send sorted. Sizes of repartition topics depend on it, and a broker that expects other sizes than the one
-    /// that made the topics does not let the application run. From twelve on it is not the order of their numbers.
-    pub(super) fn in_order(&self) -> Vec<&Subtopology> {
-        // Sixteen buckets, doubled whenever more than three quarters of that many are taken.
+    /// Subtopologies in Kafka's order: that of a Java `HashMap` of their ids, which clients send sorted. Derived partition counts
+    /// depend on it, and a mismatch with existing topics stops the application. From twelve subtopologies on, it differs from
+    /// numeric order.
+    pub(crate) fn in_order(&self) -> Vec<&Subtopology> {
+        // Sixteen buckets, doubled whenever the load factor exceeds 0.75.
         let buckets = (self.subtopologies.len() * 4)
             .div_ceil(3)
             .next_power_of_two()
@@ -225,9 +226,9 @@ impl Topology {
         parts.into_iter().map(|(_, part)| part).collect()
     }
 
-    /// A repartition topic that does not say otherwise is as large as the largest input of the first that writes to it, of
-    /// the inputs whose sizes are known by then. All are gone through in order, and those that knew none in another round.
-    pub(super) fn repartition_sizes(
+    /// By default a repartition topic gets the largest known partition count among the inputs of its first writer. Subtopologies
+    /// are visited in order, and those without a known input are retried in another round.
+    pub(crate) fn repartition_sizes(
         &self,
         of_source: impl Fn(&str) -> Option<i32>,
     ) -> BTreeMap<Arc<str>, i32> {

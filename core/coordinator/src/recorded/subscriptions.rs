@@ -1,5 +1,5 @@
-//! The sets of names that the members of a group subscribe to. Each is kept once and known by its address, so that ten thousand
-//! members with the same five thousand names cost what one does: in memory, and in time.
+//! Interns the subscriptions of a group's members. Equal sets of topic names share one allocation and are compared by address, so
+//! 10,000 members with the same 5,000 topics cost as much memory and time as one.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -7,9 +7,9 @@ use std::sync::Arc;
 
 use model::SharedMap;
 
-use super::facts::{Subscriber, TopicNames, names_bytes};
+use crate::record::{Subscriber, TopicNames, names_bytes};
 
-/// A set of names that need not be read to be found equal to itself.
+/// A set of topic names that is compared by address first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Names(Arc<TopicNames>);
 
@@ -28,34 +28,34 @@ impl PartialOrd for Names {
     }
 }
 
-/// The places of members that subscribe to the same, in order.
+/// The sorted indexes of members with the same subscription.
 pub(crate) type Circle = Arc<[usize]>;
 
-/// See the module. Clones share their content.
+/// The distinct subscriptions of a group. Clones share their content.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Subscriptions {
-    /// Each set, and how many have it.
+    /// Each set, with its member count.
     sets: SharedMap<Names, (Arc<TopicNames>, usize)>,
 }
 
 impl Subscriptions {
-    /// The equal set that is kept, if any.
+    /// The interned set that equals `names`, if any.
     pub(crate) fn find(&self, names: &Arc<TopicNames>) -> Option<&Arc<TopicNames>> {
         self.sets.get(&Names(names.clone())).map(|(kept, _)| kept)
     }
 
-    /// How many different ones there are.
+    /// The number of distinct sets.
     pub(crate) fn len(&self) -> usize {
         self.sets.len()
     }
 
-    /// The names of all, some of them more than once.
+    /// All topic names, possibly with duplicates.
     pub(crate) fn names(&self) -> impl Iterator<Item = &Arc<str>> {
         self.sets.iter().flat_map(|(names, _)| names.0.iter())
     }
 
-    /// One more member has these. Yields the set that it is to hold, and the bytes that this has added.
-    pub(super) fn add(&mut self, names: &Arc<TopicNames>) -> (Arc<TopicNames>, usize) {
+    /// Adds a member's subscription. Returns the interned set and the bytes added.
+    pub(crate) fn add(&mut self, names: &Arc<TopicNames>) -> (Arc<TopicNames>, usize) {
         let key = Names(names.clone());
         if let Some((kept, count)) = self.sets.get_mut(&key) {
             *count += 1;
@@ -65,8 +65,8 @@ impl Subscriptions {
         (names.clone(), names_bytes(names))
     }
 
-    /// One member less has these. Yields the bytes that this has freed.
-    pub(super) fn remove(&mut self, names: &Arc<TopicNames>) -> usize {
+    /// Removes a member's subscription. Returns the bytes freed.
+    pub(crate) fn remove(&mut self, names: &Arc<TopicNames>) -> usize {
         let key = Names(names.clone());
         match self.sets.get_mut(&key) {
             Some((_, count)) if *count > 1 => {
@@ -77,7 +77,7 @@ impl Subscriptions {
         }
     }
 
-    /// Each set with the places of those among the group's members who have it.
+    /// Each set, with the indexes of the members that have it.
     pub(crate) fn circles<'a>(
         &self,
         members: impl Iterator<Item = &'a Subscriber>,
@@ -86,14 +86,14 @@ impl Subscriptions {
         for (place, member) in members.enumerate() {
             places.entry(Arc::as_ptr(&member.topics)).or_default().push(place);
         }
-        // In the order of the names: that of addresses is another in each run.
+        // Ordered by name, because addresses differ between runs.
         self.sets
             .iter()
             .filter_map(move |(names, _)| Some((&*names.0, places.remove(&Arc::as_ptr(&names.0))?)))
     }
 }
 
-/// What `find` makes of each name, by the circles that subscribe to it. It is asked once a name.
+/// Groups the results of `find` by the members that subscribe to them. Calls `find` once per name.
 pub(crate) fn by_readers<'a, T>(
     subscribed: impl Iterator<Item = (&'a TopicNames, Vec<usize>)>,
     find: impl Fn(&str) -> Option<T>,

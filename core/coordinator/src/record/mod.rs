@@ -3,11 +3,16 @@
 //! A key starts with the number of its kind, a value with its version. Values are written as Apache Kafka 4.4.0 writes
 //! them: groups at version 3, offsets at version 4 (version 1 where the client asked for a retention of its own).
 
+mod consumer;
+mod fact;
+mod share;
+mod streams;
+
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use model::Uuid;
+use model::{ProducerEpoch, ProducerId, Uuid};
 use wire::internal::consumer_protocol::ConsumerProtocolSubscription;
 use wire::internal::offsets::{
     GroupMetadataKey, GroupMetadataValue, LegacyOffsetCommitKey, MemberMetadata, OffsetCommitKey,
@@ -16,10 +21,20 @@ use wire::internal::offsets::{
 use wire::internal::{from_key_bytes, from_versioned_bytes, key_type, to_key_bytes, to_versioned_bytes};
 use wire::{DecodeError, EncodeError, Keyed, Message, Reader, Str};
 
-use crate::batch::ValueVersions;
-use crate::consumer::{self, ConsumerFact};
-use crate::share::{self, ShareFact};
-use crate::streams::{self, StreamsFact};
+pub use consumer::{
+    ClassicOffer, ConsumerFact, ConsumerOwn, GroupEpoch, PartitionId, Partitions, Resolved, Subscriber,
+    TopicNames, by_topic,
+};
+pub(crate) use consumer::{names_bytes, read, write};
+pub(crate) use fact::ByMember;
+pub use fact::{Fact, HeldPartitions, Holding, MemberState, Protocol, TargetEpoch};
+pub(crate) use share::add;
+pub use share::{ShareFact, StatePartitions, StateTopic, StateTopics};
+pub use streams::{
+    Endpoint, HeldTasks, Role, StreamsEpoch, StreamsFact, TaskId, Tasks, Worker, Workload, by_subtopology,
+    read_topology,
+};
+pub(crate) use streams::{TASK_BYTES, roles};
 
 const GROUP_METADATA_VERSION: i16 = 3;
 const OFFSET_VERSION: i16 = 4;
@@ -223,9 +238,9 @@ impl Record {
                         .transpose()?,
                 ))
             }
-            Record::Consumer { group, fact } => consumer::record::encode(group, fact),
-            Record::Share { group, fact } => share::record::encode(group, fact),
-            Record::Streams { group, fact } => streams::record::encode(group, fact),
+            Record::Consumer { group, fact } => consumer::encode(group, fact),
+            Record::Share { group, fact } => share::encode(group, fact),
+            Record::Streams { group, fact } => streams::encode(group, fact),
         }
     }
 
@@ -258,9 +273,9 @@ impl Record {
                     metadata,
                 })
             }
-            kind @ 10..=15 => share::record::decode(kind, key, value),
-            kind @ 17..=23 => streams::record::decode(kind, key, value),
-            kind => consumer::record::decode(kind, key, value),
+            kind @ 10..=15 => share::decode(kind, key, value),
+            kind @ 17..=23 => streams::decode(kind, key, value),
+            kind => consumer::decode(kind, key, value),
         }
     }
 }
@@ -390,4 +405,22 @@ pub(crate) fn subscribed_topics(subscriptions: impl Iterator<Item = Bytes>) -> O
         topics.extend(names.iter().map(shared));
     }
     Some(topics)
+}
+
+/// Which versions of values are written: those that every release can read which may have to load them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ValueVersions {
+    /// Without tagged fields, which Apache Kafka reads from 3.5 on (KIP-915). An offset does not name its topic's id.
+    Plain,
+    /// Those of today.
+    Tagged,
+}
+
+/// A producer at a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProducerIdentity {
+    /// Its id.
+    pub id: ProducerId,
+    /// Its epoch: a newer one takes over.
+    pub epoch: ProducerEpoch,
 }

@@ -1,33 +1,32 @@
-//! A topology laid over the topics that there are: how many tasks it has, or what keeps it from having any.
+//! Resolves a topology against the existing topics: its task counts, or why it cannot run.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::status::Status;
-use super::topology::{InternalTopic, Subtopology, Topology, at};
-use crate::catalog::Catalog;
-use crate::consumer::hash;
+use super::{InternalTopic, Subtopology, Topology, at};
+use crate::catalog::{Catalog, hash};
 
 type Sizes = BTreeMap<Arc<str>, i32>;
 
-/// See the module.
+/// A topology resolved against the existing topics.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Layout {
-    /// Of ids and sizes of its topics.
-    pub(super) topics_hash: i64,
-    /// The partitions of its topics that exist.
+    /// The hash of its topics' ids and partition counts.
+    pub(crate) topics_hash: i64,
+    /// The partition counts of its existing topics.
     sizes: Sizes,
-    /// How many tasks each subtopology has; empty while something hinders.
-    pub(super) tasks: Sizes,
+    /// The task count of each subtopology; empty while the topology cannot run.
+    pub(crate) tasks: Sizes,
     /// The subtopology that reads a topic.
-    pub(super) readers: BTreeMap<Arc<str>, Arc<str>>,
-    pub(super) hindrance: Option<Status>,
-    /// Internal topics that are to be made, each with its number of partitions.
+    pub(crate) readers: BTreeMap<Arc<str>, Arc<str>>,
+    pub(crate) hindrance: Option<Status>,
+    /// Internal topics to create, with their partition counts.
     pub missing: Vec<InternalTopic>,
 }
 
 impl Layout {
-    pub(super) fn of(topology: &Topology, catalog: &dyn Catalog) -> Layout {
+    pub(crate) fn of(topology: &Topology, catalog: &dyn Catalog) -> Layout {
         let mut layout = Layout::default();
         for name in topology.topics() {
             if let Some(topic) = catalog.topic(name)
@@ -45,7 +44,7 @@ impl Layout {
         layout
     }
 
-    /// The partitions of one of its topics, once all is ready.
+    /// The partition count of one of its topics, once the topology is ready.
     pub fn partitions(&self, topic: &str) -> Option<i32> {
         self.sizes
             .get(topic)
@@ -87,13 +86,13 @@ impl Layout {
         Ok(())
     }
 
-    /// As it is, or else as it is to be made.
+    /// The partition count that a topic has, or else will be created with.
     fn size(&self, name: &str, wanted: &Sizes) -> i32 {
         self.sizes.get(name).or(wanted.get(name)).copied().unwrap_or(0)
     }
 
-    /// The size of all repartition topics that name one, where they agree. Apache Kafka gives it to those that are joined
-    /// only with their like, be that in another subtopology; an application that has run there has such topics.
+    /// The explicit partition count of repartition topics, if they all agree. Kafka applies it to topics that are co-partitioned
+    /// only with other repartition topics, even across subtopologies, so migrated applications have such topics.
     fn fixed_size(&self, topology: &Topology, wanted: &Sizes) -> Option<i32> {
         let all = topology
             .subtopologies
@@ -105,8 +104,7 @@ impl Layout {
         sizes.next().filter(|first| sizes.all(|size| size == *first))
     }
 
-    /// Topics that are joined take the size of those among them that have no choice, or else `fixed_size`, or else that of
-    /// the largest.
+    /// Co-partitioned topics take the partition count of those with a fixed one, else `fixed_size`, else the largest.
     fn copartition(
         &self,
         part: &Subtopology,

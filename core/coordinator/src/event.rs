@@ -13,7 +13,7 @@ use crate::error::GroupError;
 pub struct GroupEvent {
     /// The group.
     pub group: Arc<str>,
-    /// The generation it is at.
+    /// Its current generation.
     pub generation: i32,
     /// What happened.
     pub what: Happening,
@@ -37,30 +37,30 @@ impl GroupEvent {
 pub enum Happening {
     /// Members must join again.
     Rebalances,
-    /// A generation began, of so many members.
+    /// A generation started with this many members.
     Gathered(usize),
-    /// So many members have new targets.
+    /// This many members have new target assignments.
     Assigned(usize),
-    /// They have not, for want of room.
+    /// The target assignment was not updated, because of the memory limit.
     NotAssigned,
-    /// The host is to run [`GroupShard::planning`](super::GroupShard::planning), or the same of a streams group.
+    /// The host must run [`GroupShard::planning`](crate::GroupShard::planning), or its equivalent for a streams group.
     PlanningDue,
-    /// The host is to fetch [`GroupShard::share_errand`](super::GroupShard::share_errand).
+    /// The host must fetch [`GroupShard::share_errand`](crate::GroupShard::share_errand).
     ErrandDue,
-    /// Everybody has an assignment.
+    /// Every member has an assignment.
     Stable,
     /// The last member is gone.
     Empty,
-    /// A member was not heard of in time.
+    /// A member timed out.
     Expired(Arc<str>),
-    /// Offsets were refused for want of room. Told once between two sweeps.
+    /// An offset commit exceeded the memory limit. Reported at most once between expiration sweeps.
     OffsetsFull,
-    /// Somebody was refused while the groups of the node hold all they may, or nearly.
+    /// A request was rejected while the node's groups were at or near their memory limit.
     NodeFull,
 }
 
 impl Happening {
-    /// What there is to tell of a refusal, where the groups of the node may still take so many bytes.
+    /// The event for a rejected request, if any, given the memory that the node's groups have left.
     pub(crate) fn of_refusal(
         error: GroupError,
         free_bytes: usize,

@@ -1,27 +1,27 @@
-//! What comes out of a decision: answers for now, and writes whose answers come when they are committed.
+//! The output of a coordinator: immediate responses, and writes whose responses wait for the commit.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use wire::records::EndTransactionMarker;
 
-use super::event::{Cause, GroupEvent, Happening};
 use crate::config::GroupConfig;
 use crate::error::GroupError;
-use crate::group::{Assigned, Replaced};
-use crate::record::Record;
-use crate::request::Answer;
+use crate::event::{Cause, GroupEvent, Happening};
+use crate::record::{ProducerIdentity, Protocol, Record};
+use crate::request::{Answer, Rejoins};
 use crate::time::Now;
-use crate::transaction::ProducerIdentity;
 
 /// The outcome of a request or of time passing.
 #[must_use = "writes must be appended and answers given"]
 #[derive(Debug)]
 pub struct Step<T, A = Answer, R = Record, E = GroupEvent> {
-    /// Answers that can go out now.
+    /// Responses that can be sent now.
     pub answers: Vec<(T, A)>,
-    /// What to append, in order. Steps of a shard are appended in the order they came out of it.
+    /// Writes to append, in order. A shard's steps are appended in the order that it returned them.
     pub writes: Vec<Write<R>>,
-    /// What an operator may want to read of, or the host has to do.
+    /// Events to log, and work for the host.
     pub events: Vec<E>,
 }
 
@@ -31,7 +31,7 @@ pub struct Step<T, A = Answer, R = Record, E = GroupEvent> {
 pub struct Write<R = Record> {
     /// The records.
     pub records: Arc<Vec<R>>,
-    /// Whose transaction they belong to, if any.
+    /// The producer whose transaction they belong to, if any.
     pub in_transaction: Option<ProducerIdentity>,
     /// Instead of records: the marker that ends that transaction.
     pub marker: Option<EndTransactionMarker>,
@@ -49,7 +49,7 @@ impl<T, A, R, E> Step<T, A, R, E> {
 }
 
 impl<R> Write<R> {
-    /// One outside of any transaction.
+    /// A non-transactional write.
     pub(crate) fn plain(id: u64, record: R) -> Write<R> {
         Write {
             records: Arc::new(vec![record]),
@@ -60,7 +60,7 @@ impl<R> Write<R> {
     }
 }
 
-/// What the rules decide: a step whose writes are not under way yet.
+/// A step whose writes have not been issued yet.
 #[derive(Debug)]
 pub(crate) struct Decision<T> {
     pub(crate) answers: Vec<(T, Answer)>,
@@ -77,8 +77,8 @@ impl<T> Decision<T> {
         }
     }
 
-    /// What a group adds to it goes through this.
-    pub(super) fn context<'a>(
+    /// The context through which a group adds to this decision.
+    pub(crate) fn context<'a>(
         &'a mut self,
         now: Now,
         config: &'a GroupConfig,
@@ -92,7 +92,7 @@ impl<T> Decision<T> {
         }
     }
 
-    pub(super) fn write(&mut self, group: Arc<str>, records: Vec<Record>, completion: Completion<T>) {
+    pub(crate) fn write(&mut self, group: Arc<str>, records: Vec<Record>, completion: Completion<T>) {
         self.writes.push(Proposal {
             records,
             group,
@@ -108,7 +108,7 @@ impl<T> Decision<T> {
     }
 }
 
-/// Records that one decision writes, and what is to happen when they are committed.
+/// The records of one write, and what happens when they are committed.
 #[derive(Debug)]
 pub(crate) struct Proposal<T> {
     pub(crate) records: Vec<Record>,
@@ -116,35 +116,34 @@ pub(crate) struct Proposal<T> {
     pub(crate) completion: Completion<T>,
 }
 
-/// What is to happen once a write is committed, or has failed.
+/// What happens when a write is committed or fails.
 #[derive(Debug)]
 pub(crate) enum Completion<T> {
-    /// A group was made for its first member. The id that this member is to come back with is told when the log has the
-    /// group: without it nobody would know the id.
+    /// A group was created for its first member, who gets its member id only once the group is in the log.
     Founded { answer: Option<(T, Answer)> },
-    /// The last member left. The leave succeeds even if the log did not take it: nobody is there any more.
+    /// The last member left. LeaveGroup succeeds even if the write fails.
     Deserted { answer: Option<(T, Answer)> },
-    /// The leader assigned.
+    /// The group leader sent the assignment.
     Assigned(Assigned),
-    /// A static member came back under a new id.
+    /// A static member rejoined with a new member id.
     Replaced(Box<Replaced>),
-    /// Offsets, at once or when a transaction is committed; or the marker that ends one.
+    /// An offset commit, transactional or not, or a transaction marker.
     Answered {
         token: T,
         answer: Answer,
         in_transaction: Option<ProducerIdentity>,
         marker: Option<EndTransactionMarker>,
     },
-    /// A consumer group changed; with the answers that stand on that.
+    /// A consumer group changed; holds the responses that depend on the write.
     Told(Vec<(T, Answer)>),
     /// Tombstones.
     Forgotten,
-    /// Tombstones that somebody asked for: some of a removal, by its number.
+    /// Part of the tombstones of a requested deletion, with the deletion's id.
     Removed(u64),
 }
 
 impl<T> Completion<T> {
-    /// Whose transaction the write belongs to, and what ends it.
+    /// The producer and the end marker of the write's transaction.
     pub(crate) fn transaction(&self) -> (Option<ProducerIdentity>, Option<EndTransactionMarker>) {
         match self {
             Completion::Answered {
@@ -156,7 +155,7 @@ impl<T> Completion<T> {
         }
     }
 
-    /// Gives up on the write of a shard that is no longer responsible.
+    /// Fails the write's responses, because this node is no longer the coordinator.
     pub(crate) fn resign(self) -> Vec<(T, Answer)> {
         let answers = match self {
             Completion::Told(answers) => answers,
@@ -171,19 +170,19 @@ impl<T> Completion<T> {
     }
 }
 
-/// What is said instead of answers whose write did not come through.
-pub(super) fn refuse_all<T>(answers: Vec<(T, Answer)>, error: GroupError) -> Vec<(T, Answer)> {
+/// Turns the responses of a failed write into errors.
+pub(crate) fn refuse_all<T>(answers: Vec<(T, Answer)>, error: GroupError) -> Vec<(T, Answer)> {
     answers
         .into_iter()
         .map(|(token, answer)| (token, answer.refused(error)))
         .collect()
 }
 
-/// What a group may use while it decides: the time, the limits, and the place for what comes out.
+/// What a group may use while it handles a request: the time, the limits and the output.
 pub(crate) struct Context<'a, T> {
     pub(crate) now: Now,
     pub(crate) config: &'a GroupConfig,
-    /// What all groups of the node may still take, in bytes.
+    /// The memory that the node's groups have left, in bytes.
     pub(crate) free_bytes: usize,
     pub(crate) decision: &'a mut Decision<T>,
 }
@@ -207,9 +206,9 @@ impl<T> Context<'_, T> {
         });
     }
 
-    /// Writes the first records of a group that is not classic, behind the tombstone of a classic one of its name. To Apache
-    /// Kafka's loader any offset makes such a group, also one that was deleted or aborted since and of which nothing is
-    /// known here; and it gives up the whole partition where a share group comes on top of that.
+    /// Writes the first records of a non-classic group, after a tombstone for a classic group with the same id. Kafka's loader
+    /// creates a classic group for any offset record, even a deleted or aborted one, and fails the whole partition if a share
+    /// group with that id follows.
     pub(crate) fn write_first(&mut self, group: &Arc<str>, mut records: Vec<Record>) {
         let tombstone = Record::Group {
             group: Arc::clone(group),
@@ -222,4 +221,33 @@ impl<T> Context<'_, T> {
     pub(crate) fn write(&mut self, group: &Arc<str>, records: Vec<Record>, completion: Completion<T>) {
         self.decision.write(Arc::clone(group), records, completion);
     }
+}
+
+/// The assignment of a generation, while it is being written.
+#[derive(Debug)]
+pub(crate) struct Assigned {
+    pub(crate) generation: i32,
+    pub(crate) assignments: BTreeMap<Arc<str>, Bytes>,
+}
+
+/// A static member that rejoined a stable group with a new member id, which takes effect once it is committed.
+#[derive(Debug)]
+pub(crate) struct Replaced {
+    pub(crate) generation: i32,
+    pub(crate) old_member: Arc<str>,
+    pub(crate) new_member: Arc<str>,
+    pub(crate) old_offer: Offer,
+    pub(crate) old_leader: Option<Arc<str>>,
+    pub(crate) rejoins: Rejoins,
+}
+
+/// The metadata that a member sends in JoinGroup.
+#[derive(Clone, Debug)]
+pub(crate) struct Offer {
+    /// In order of preference.
+    pub(crate) protocols: Vec<Protocol>,
+    pub(crate) rebalance_timeout_ms: i32,
+    pub(crate) session_timeout_ms: i32,
+    pub(crate) client_id: Arc<str>,
+    pub(crate) client_host: Arc<str>,
 }

@@ -1,9 +1,10 @@
-//! The facts of consumer groups from and to Apache Kafka's bytes.
+//! The records of consumer groups, and their encoding in Kafka's format.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use model::Uuid;
 use wire::internal::consumer_groups::{
     ClassicMemberMetadata, ClassicProtocol, ConsumerGroupCurrentMemberAssignmentKey as HoldingKey,
     ConsumerGroupCurrentMemberAssignmentValue as HoldingValue, ConsumerGroupMemberMetadataKey as MemberKey,
@@ -18,13 +19,128 @@ use wire::internal::consumer_groups::{
 use wire::internal::{from_key_bytes, to_key_bytes, to_versioned_bytes};
 use wire::{EncodeError, Keyed, Message};
 
-use super::facts::{
-    ClassicOffer, ConsumerFact, ConsumerOwn, GroupEpoch, PartitionId, Partitions, Resolved, Subscriber,
-    by_topic,
-};
-use crate::record::{DecodeRecordError, Record, RecordBytes, shared, text, versioned};
-use crate::recorded::{Fact, Holding, MemberState, TargetEpoch};
-use crate::request::Protocol;
+use super::fact::{Fact, HeldPartitions, Holding, MemberState, Protocol, TargetEpoch};
+use super::{DecodeRecordError, Record, RecordBytes, shared, text, versioned};
+use crate::config::ENTRY_BYTES;
+
+/// A topic id and a partition index.
+pub type PartitionId = (Uuid, i32);
+
+/// Partitions, by topic and index.
+pub type Partitions = BTreeSet<PartitionId>;
+
+/// Names of topics.
+pub type TopicNames = BTreeSet<Arc<str>>;
+
+/// A member's metadata and subscription.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Subscriber {
+    /// Its `group.instance.id`.
+    pub instance: Option<Arc<str>>,
+    /// Its `client.rack`.
+    pub rack: Option<Arc<str>>,
+    /// Its `client.id`.
+    pub client_id: Arc<str>,
+    /// Its address.
+    pub client_host: Arc<str>,
+    /// Its subscribed topics.
+    pub topics: Arc<TopicNames>,
+    /// A regular expression for further topics; empty for none.
+    pub pattern: Arc<str>,
+    /// How long it may take to revoke partitions.
+    pub rebalance_timeout_ms: i32,
+    /// Its preferred server-side assignor.
+    pub assignor: Option<Arc<str>>,
+    /// Set if it uses the classic protocol.
+    pub classic: Option<ClassicOffer>,
+}
+
+/// The extra metadata of a member that uses the classic protocol.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ClassicOffer {
+    /// Its session timeout.
+    pub session_timeout_ms: i32,
+    /// Its supported protocols, in order of preference.
+    pub protocols: Vec<Protocol>,
+}
+
+/// The group epoch, which is bumped whenever a new assignment is needed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct GroupEpoch {
+    /// The epoch.
+    pub epoch: i32,
+    /// The hash of the ids and partition counts of the last assigned topics.
+    pub topics_hash: i64,
+}
+
+/// What a regular expression matched.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Resolved {
+    /// The topics.
+    pub topics: TopicNames,
+    /// The catalog version at resolution.
+    pub version: i64,
+    /// The wall-clock time of resolution.
+    pub timestamp_ms: i64,
+}
+
+/// One record of a consumer group.
+pub type ConsumerFact = Fact<GroupEpoch, Subscriber, Partitions, HeldPartitions, ConsumerOwn>;
+
+/// A record that only consumer groups have; `None` removes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ConsumerOwn {
+    /// A regular expression that members subscribe to.
+    Pattern(Arc<str>, Option<Arc<Resolved>>),
+    /// Kafka 4.0's partition metadata, which the hash replaced. It is ignored, and deleted with its group.
+    Topics(Option<()>),
+}
+
+pub(crate) fn names_bytes(names: &TopicNames) -> usize {
+    names.iter().map(|name| ENTRY_BYTES + name.len()).sum()
+}
+
+impl Subscriber {
+    /// The estimated memory in bytes.
+    pub fn bytes(&self) -> usize {
+        self.unshared_bytes() + names_bytes(&self.topics)
+    }
+
+    pub(crate) fn unshared_bytes(&self) -> usize {
+        let texts = [&self.client_id, &self.pattern]
+            .into_iter()
+            .chain(&self.instance)
+            .chain(&self.rack);
+        let offered = self
+            .protocols()
+            .iter()
+            .map(|it| ENTRY_BYTES + it.name.len() + it.metadata.len());
+        texts.map(|text| text.len()).chain(offered).sum()
+    }
+
+    pub(crate) fn protocols(&self) -> &[Protocol] {
+        self.classic.as_ref().map_or(&[], |offer| &offer.protocols)
+    }
+}
+
+impl Holding {
+    /// The partitions that the member owns, including those pending revocation.
+    pub fn partitions(&self) -> impl Iterator<Item = &PartitionId> {
+        self.assigned.keys().chain(self.revoking.keys())
+    }
+}
+
+/// Groups sorted partitions by topic.
+pub fn by_topic<'a>(partitions: impl IntoIterator<Item = &'a PartitionId>) -> Vec<(Uuid, Vec<i32>)> {
+    let mut topics: Vec<(Uuid, Vec<i32>)> = Vec::new();
+    for &(topic, index) in partitions {
+        match topics.last_mut() {
+            Some((last, indexes)) if *last == topic => indexes.push(index),
+            _ => topics.push((topic, vec![index])),
+        }
+    }
+    topics
+}
 
 pub(crate) fn write(key: &impl Keyed, value: Option<impl Message>) -> Result<RecordBytes, EncodeError> {
     let value = value.map(|value| to_versioned_bytes(&value, 0)).transpose()?;
@@ -39,7 +155,7 @@ pub(crate) fn read<K: Keyed, V: Message>(
     Ok((from_key_bytes(key.clone())?, value))
 }
 
-pub(crate) fn encode(group: &Arc<str>, fact: &ConsumerFact) -> Result<RecordBytes, EncodeError> {
+pub(super) fn encode(group: &Arc<str>, fact: &ConsumerFact) -> Result<RecordBytes, EncodeError> {
     let group_id = text(group);
     match fact {
         ConsumerFact::Epoch(it) => {
@@ -86,7 +202,7 @@ pub(crate) fn encode(group: &Arc<str>, fact: &ConsumerFact) -> Result<RecordByte
     }
 }
 
-pub(crate) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
+pub(super) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
     let (group, fact) = match kind {
         EpochKey::KEY => {
             let (key, it) = read::<EpochKey, EpochValue>(key, value)?;
@@ -179,7 +295,7 @@ fn member(value: MemberValue) -> Arc<Subscriber> {
             .unwrap_or_default(),
         rebalance_timeout_ms: value.rebalance_timeout_ms,
         assignor: value.server_assignor.as_ref().map(shared),
-        // A field that was left out reads as an offer of nothing.
+        // An absent field decodes as an empty protocol list.
         classic: classic.filter(|offer| !offer.protocols.is_empty()),
     })
 }
@@ -225,7 +341,7 @@ fn holding(value: HoldingValue) -> Arc<Holding> {
     let held = |topics: &[TopicPartitions]| {
         let mut held = BTreeMap::new();
         for topic in topics {
-            // Older brokers kept no epochs.
+            // Older brokers stored no assignment epochs.
             let kept = topic.assignment_epochs.iter().flatten().copied();
             let epochs = kept.chain(std::iter::repeat(value.member_epoch.max(0)));
             held.extend(
@@ -244,7 +360,7 @@ fn holding(value: HoldingValue) -> Arc<Holding> {
         state: match value.state {
             0 => MemberState::Stable,
             2 => MemberState::UnreleasedPartitions,
-            // Of a state that only a later Kafka knows, the most careful is assumed.
+            // An unknown state from a newer Kafka maps to the safest one.
             _ => MemberState::UnrevokedPartitions,
         },
         assigned: held(&value.assigned_partitions),

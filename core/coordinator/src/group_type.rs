@@ -1,8 +1,8 @@
-//! The kinds of groups, and their names.
+//! The group types and their names.
 
 use std::fmt;
 
-/// The kinds of groups.
+/// The type of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum GroupType {
     /// JoinGroup and SyncGroup; also groups that only hold offsets.
@@ -16,7 +16,7 @@ pub enum GroupType {
 }
 
 impl GroupType {
-    /// The name, as lists show it.
+    /// The name in ListGroups.
     pub const fn name(self) -> &'static str {
         match self {
             GroupType::Classic => "classic",

@@ -1,5 +1,6 @@
-//! The facts of streams groups from and to Apache Kafka's bytes.
+//! The records of streams groups, and their encoding in Kafka's format.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -17,15 +18,157 @@ use wire::internal::streams_groups::{
 };
 use wire::{EncodeError, Keyed};
 
-use super::facts::{
-    Endpoint, HeldTasks, Role, StreamsEpoch, StreamsFact, Tasks, Worker, Workload, by_subtopology, roles,
-};
-use super::topology::{Copartitioned, InternalTopic, Pairs, Subtopology, Topology};
-use crate::consumer::record::{read, write};
-use crate::record::{DecodeRecordError, Record, RecordBytes, shared, text};
-use crate::recorded::{Fact, MemberState, TargetEpoch};
+use super::consumer::{read, write};
+use super::fact::{Fact, Holding, MemberState, TargetEpoch};
+use super::{DecodeRecordError, Record, RecordBytes, shared, text};
+use crate::config::ENTRY_BYTES;
+use crate::topology::{Copartitioned, InternalTopic, Pairs, Subtopology, Topology, pairs_bytes};
 
-pub(crate) fn encode(group: &Arc<str>, fact: &StreamsFact) -> Result<RecordBytes, EncodeError> {
+/// A subtopology id and a partition of its input.
+pub type TaskId = (Arc<str>, i32);
+
+/// A member's tasks, each with its role.
+pub type Tasks = BTreeMap<TaskId, Role>;
+
+/// Tasks with their role and assignment epoch, which is 0 unless the task is active.
+pub type HeldTasks = BTreeMap<TaskId, (Role, i32)>;
+
+/// The estimated memory of a task in a map.
+pub(crate) const TASK_BYTES: usize = 2 * ENTRY_BYTES;
+
+/// What a member does with a task.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Role {
+    /// It processes records.
+    Active,
+    /// It keeps a copy of the state for failover.
+    Standby,
+    /// It restores the state, and takes over once it has caught up.
+    Warmup,
+}
+
+/// Groups the partitions of the sorted tasks that have `role` by subtopology.
+pub fn by_subtopology<'a>(
+    tasks: impl IntoIterator<Item = (&'a TaskId, &'a Role)>,
+    role: Role,
+) -> Vec<(&'a Arc<str>, Vec<i32>)> {
+    let mut all: Vec<(&Arc<str>, Vec<i32>)> = Vec::new();
+    for ((id, partition), _) in tasks.into_iter().filter(|(_, it)| **it == role) {
+        match all.last_mut() {
+            Some((last, partitions)) if *last == id => partitions.push(*partition),
+            _ => all.push((id, vec![*partition])),
+        }
+    }
+    all
+}
+
+/// Where a process answers interactive queries.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Endpoint {
+    /// Its host.
+    pub host: Arc<str>,
+    /// Its port.
+    pub port: u16,
+}
+
+/// A member's metadata. A member is one thread of an application.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Worker {
+    /// Its `group.instance.id`.
+    pub instance: Option<Arc<str>>,
+    /// Its `client.rack`.
+    pub rack: Option<Arc<str>>,
+    /// Its `client.id`.
+    pub client_id: Arc<str>,
+    /// Its address.
+    pub client_host: Arc<str>,
+    /// How long it may take to revoke tasks.
+    pub rebalance_timeout_ms: i32,
+    /// The epoch of the topology that it runs.
+    pub topology_epoch: i32,
+    /// Members of one process share their state on disk.
+    pub process: Arc<str>,
+    /// Its `application.server`.
+    pub endpoint: Option<Endpoint>,
+    /// Its `client.tag.*`.
+    pub tags: Pairs,
+}
+
+impl Worker {
+    /// The estimated memory in bytes.
+    pub fn bytes(&self) -> usize {
+        let texts = [&self.client_id, &self.process]
+            .into_iter()
+            .chain(&self.instance)
+            .chain(&self.rack)
+            .chain(self.endpoint.as_ref().map(|it| &it.host));
+        texts.map(|text| text.len()).sum::<usize>() + pairs_bytes(&self.tags)
+    }
+}
+
+/// A member's current assignment.
+pub type Workload = Holding<HeldTasks>;
+
+impl Workload {
+    /// The assigned tasks.
+    pub fn tasks(&self) -> impl Iterator<Item = (&TaskId, &Role)> {
+        roles(&self.assigned)
+    }
+
+    /// The estimated memory in bytes, including the group's index.
+    pub(crate) fn bytes(&self) -> usize {
+        (self.assigned.len() + self.revoking.len()) * 3 * TASK_BYTES
+    }
+
+    /// Whether the task is assigned or pending revocation.
+    pub(crate) fn has(&self, task: &TaskId) -> bool {
+        self.assigned.contains_key(task) || self.revoking.contains_key(task)
+    }
+
+    /// The assignment epoch of an active task, even if it is pending revocation.
+    pub(crate) fn active_since(&self, task: &TaskId) -> Option<i32> {
+        let mut held = self.assigned.get(task).into_iter().chain(self.revoking.get(task));
+        held.find(|(role, _)| *role == Role::Active)
+            .map(|(_, since)| *since)
+    }
+}
+
+/// The group epoch, and the inputs that it covers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StreamsEpoch {
+    /// Bumped whenever a new assignment is needed.
+    pub epoch: i32,
+    /// The hash of the topics' ids and partition counts.
+    pub topics_hash: i64,
+    /// The topology epoch if all its topics are valid; otherwise -1.
+    pub ready_topology: i32,
+    /// The assignment configuration.
+    pub settings: Pairs,
+    /// The topology epochs whose descriptions a Kafka plugin stored and failed to store. Only preserved for Kafka.
+    pub described: (i32, i32),
+}
+
+/// Group epochs start at 1, because joining members send 0.
+impl Default for StreamsEpoch {
+    fn default() -> StreamsEpoch {
+        StreamsEpoch {
+            epoch: 1,
+            topics_hash: 0,
+            ready_topology: -1,
+            settings: Pairs::new(),
+            described: (-1, -1),
+        }
+    }
+}
+
+/// One record of a streams group. The type-specific record is the topology.
+pub type StreamsFact = Fact<Arc<StreamsEpoch>, Worker, Tasks, HeldTasks, Option<Arc<Topology>>>;
+
+pub(crate) fn roles(held: &HeldTasks) -> impl Iterator<Item = (&TaskId, &Role)> {
+    held.iter().map(|(task, (role, _))| (task, role))
+}
+
+pub(super) fn encode(group: &Arc<str>, fact: &StreamsFact) -> Result<RecordBytes, EncodeError> {
     let group_id = text(group);
     match fact {
         StreamsFact::Epoch(it) => write(&EpochKey { group_id }, it.as_deref().map(epoch_value)),
@@ -52,7 +195,7 @@ pub(crate) fn encode(group: &Arc<str>, fact: &StreamsFact) -> Result<RecordBytes
     }
 }
 
-pub(crate) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
+pub(super) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
     let (group, fact) = match kind {
         EpochKey::KEY => {
             let (key, it) = read::<EpochKey, _>(key, value)?;
@@ -158,7 +301,7 @@ fn topology(value: TopologyValue) -> Arc<Topology> {
     Arc::new(read_topology(value.epoch, &value.subtopologies))
 }
 
-/// A topology as a member says it and a record keeps it, in memory of its own. Nothing is checked.
+/// Copies a topology out of a request or a record, without validating it.
 pub fn read_topology(epoch: i32, subtopologies: &[kafka::Subtopology]) -> Topology {
     let topic = |it: &kafka::TopicInfo| InternalTopic {
         name: shared(&it.name),
@@ -268,7 +411,7 @@ fn workload_value(workload: &Workload) -> WorkloadValue {
     WorkloadValue {
         member_epoch: workload.epoch,
         previous_member_epoch: workload.previous_epoch,
-        // Unlike those of consumers these count from 1.
+        // Unlike in consumer groups, states start at 1.
         state: workload.state as i8 + 1,
         active_tasks: ids(&workload.assigned, Role::Active),
         standby_tasks: ids(&workload.assigned, Role::Standby),
@@ -283,7 +426,7 @@ fn workload(value: WorkloadValue) -> Arc<Workload> {
     let held = |lists: [&[HeldIds]; 3]| {
         let mut held = HeldTasks::new();
         for (role, all) in [Role::Warmup, Role::Standby, Role::Active].into_iter().zip(lists) {
-            // Older brokers kept no epochs.
+            // Older brokers stored no assignment epochs.
             let unknown = if role == Role::Active {
                 value.member_epoch.max(0)
             } else {
@@ -305,7 +448,7 @@ fn workload(value: WorkloadValue) -> Arc<Workload> {
         state: match value.state {
             1 => MemberState::Stable,
             3 => MemberState::UnreleasedPartitions,
-            // Of a state that only a later Kafka knows, the most careful is assumed.
+            // An unknown state from a newer Kafka maps to the safest one.
             _ => MemberState::UnrevokedPartitions,
         },
         assigned: held([&value.warmup_tasks, &value.standby_tasks, &value.active_tasks]),
