@@ -11,6 +11,7 @@ mod config;
 mod connection;
 mod consumer;
 mod error;
+mod group_offsets;
 pub mod member;
 mod metadata;
 mod offset_reset;
@@ -33,6 +34,7 @@ pub use config::{
 };
 pub use consumer::*;
 pub use error::{BrokerError, ClientError};
+pub use group_offsets::{CommittedOffset, GroupMetadata, Offsets, TopicIds};
 pub use metadata::{Broker, Metadata, Partition, Topic};
 pub use producer::*;
 pub use secured::SecuritySettings;

@@ -3,7 +3,7 @@
 use model::config::BROKER_DRAIN;
 use wire::messages::describe_log_dirs::DescribeLogDirsRequest;
 
-use crate::admin::{ConfigChange, ConfigResource, CreateMode, checked};
+use super::{ConfigChange, ConfigResource, CreateMode, checked};
 use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 

@@ -12,7 +12,7 @@ use wire::messages::incremental_alter_configs::{
 };
 use wire::messages::list_config_resources::ListConfigResourcesRequest;
 
-use crate::admin::{CreateMode, Outcomes};
+use super::{CreateMode, Outcomes};
 use crate::client::{Client, Use};
 use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};

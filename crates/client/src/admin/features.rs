@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use wire::messages::api_versions::ApiVersionsRequest;
 use wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 
-use crate::admin::{CreateMode, Outcomes, checked};
+use super::{CreateMode, Outcomes, checked};
 use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 

@@ -21,8 +21,8 @@ use wire::messages::offset_fetch::{
 use super::{PartitionOutcomes, checked};
 use crate::client::{Client, WhenMissing};
 use crate::connection::Connection;
-use crate::consumer::{GroupMetadata, Offsets, TopicIds};
 use crate::error::{BrokerError, ClientError};
+use crate::group_offsets::{CommittedOffset, GroupMetadata, Offsets, TopicIds};
 
 /// A group in the result of [`Client::list_groups`].
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,17 +35,6 @@ pub struct ListedGroup {
     pub state: String,
     /// The group type: `classic`, `consumer`, `share` or `streams`; empty if the broker does not report it.
     pub group_type: String,
-}
-
-/// An offset that a group committed.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct CommittedOffset {
-    /// The offset of the next record to consume.
-    pub offset: i64,
-    /// The leader epoch of the previous record; -1 if unknown.
-    pub leader_epoch: i32,
-    /// The metadata string committed with the offset.
-    pub metadata: String,
 }
 
 /// Who commits.

@@ -11,7 +11,7 @@ use wire::messages::describe_log_dirs::{
     DescribableLogDirTopic, DescribeLogDirsRequest, DescribeLogDirsResult,
 };
 
-use crate::admin::{PartitionOutcomes, by_topic, checked};
+use super::{PartitionOutcomes, by_topic, checked};
 use crate::client::{Client, Use};
 use crate::connection::Connection;
 use crate::error::{BrokerError, ClientError};

@@ -40,7 +40,7 @@ pub use credentials::{CredentialChange, CredentialDescription};
 pub use elections::{ElectionKind, ElectionOutcomes};
 pub use features::{FeatureChange, FeaturesDescription};
 pub use group_description::{GroupDescription, GroupMember, MemberAssignment};
-pub use groups::{CommittedOffset, ListedGroup};
+pub use groups::ListedGroup;
 pub use log_dirs::{LogDirDescription, ReplicaLogDirs, ReplicaOnDisk};
 pub use members::MembersToRemove;
 pub use offsets::{FoundOffset, FoundOffsets, OffsetSpec};

@@ -10,7 +10,7 @@ use wire::messages::list_partition_reassignments::{
     ListPartitionReassignmentsRequest, ListPartitionReassignmentsTopics,
 };
 
-use crate::admin::{PartitionOutcomes, by_topic};
+use super::{PartitionOutcomes, by_topic};
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
 

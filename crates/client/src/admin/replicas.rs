@@ -6,7 +6,7 @@ use bytes::Bytes;
 use model::TopicPartition;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 
-use crate::admin::by_topic;
+use super::by_topic;
 use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 

@@ -14,7 +14,7 @@ use wire::messages::describe_topic_partitions::{
     DescribeTopicPartitionsRequest, DescribeTopicPartitionsResponseTopic, TopicRequest,
 };
 
-use crate::admin::Outcomes;
+use super::Outcomes;
 use crate::client::{Client, WhenMissing};
 use crate::error::{BrokerError, ClientError};
 

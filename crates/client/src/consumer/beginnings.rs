@@ -6,11 +6,11 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use model::TopicPartition;
 
+use super::commits::{Identity, PendingCommit};
+use super::positions::{Place, Position};
 use crate::admin::OffsetSpec;
 use crate::client::Client;
 use crate::config::{ConsumerConfig, OffsetReset};
-use crate::consumer::commits::{Identity, PendingCommit};
-use crate::consumer::positions::{Place, Position};
 use crate::error::{ClientError, without_leader};
 use crate::metadata::Metadata;
 

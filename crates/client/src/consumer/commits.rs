@@ -1,52 +1,20 @@
 //! The commits of one consumer. One at a time, so that an older one never comes after a newer one; and each to its end,
 //! whether or not somebody still waits for it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use model::{ErrorCode, TopicPartition, Uuid};
+use model::{ErrorCode, TopicPartition};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use crate::admin::CommittedOffset;
 use crate::client::Client;
 use crate::error::ClientError;
+use crate::group_offsets::{GroupMetadata, Offsets, TopicIds};
 use crate::member::link::Standing;
-
-/// The offset of the next record to consume, for each partition.
-pub type Offsets = BTreeMap<TopicPartition, CommittedOffset>;
-
-/// Of each partition the id of the topic that its offset was read from. Zero, or no entry, where that is not known.
-pub type TopicIds = BTreeMap<TopicPartition, Uuid>;
-
-/// A member's current identity in its group. The coordinator accepts offsets only while it is valid
-/// (KIP-447).
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct GroupMetadata {
-    /// The group id.
-    pub group_id: String,
-    /// The generation in a classic group, otherwise the member epoch; -1 for a non-member.
-    pub generation: i32,
-    /// The member id; empty for a non-member.
-    pub member_id: String,
-    /// The `group.instance.id` of a static member.
-    pub group_instance_id: Option<String>,
-}
-
-impl GroupMetadata {
-    /// Of who is no member.
-    pub(crate) fn outsider(group_id: &str, group_instance_id: Option<String>) -> GroupMetadata {
-        GroupMetadata {
-            group_id: group_id.to_owned(),
-            generation: -1,
-            member_id: String::new(),
-            group_instance_id,
-        }
-    }
-}
 
 /// What of a member changes while it keeps its partitions. A request that has crossed such a change is sent again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

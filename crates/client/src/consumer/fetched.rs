@@ -10,9 +10,9 @@ use wire::records::{
     Batch, BatchError, ControlRecordType, DecompressionLimit, Entries, Entry, EntryRecords, entries,
 };
 
+use super::batch::ConsumerBatch;
+use super::record::ConsumerRecord;
 use crate::config::{ConsumerConfig, decompression_limit};
-use crate::consumer::batch::ConsumerBatch;
-use crate::consumer::record::ConsumerRecord;
 use crate::error::ClientError;
 
 /// Records fetched and not yet given out.

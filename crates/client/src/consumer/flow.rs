@@ -2,7 +2,7 @@
 
 use model::TopicPartition;
 
-use crate::consumer::Consumer;
+use super::Consumer;
 
 impl Consumer {
     /// Stops returning records from these partitions until they are resumed. Ignores partitions that are not

@@ -1,8 +1,8 @@
 //! The shapes in which what was fetched leaves the buffer: some records, one record, whole batches.
 
-use crate::consumer::batch::ConsumerBatch;
-use crate::consumer::fetched::Fetched;
-use crate::consumer::record::ConsumerRecord;
+use super::batch::ConsumerBatch;
+use super::fetched::Fetched;
+use super::record::ConsumerRecord;
 use crate::error::ClientError;
 
 /// Records of one poll that have room from the start, at most.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use ::metrics::{Counter, Gauge, Histogram, counter, gauge, histogram};
 use model::TopicPartition;
 
-use crate::consumer::positions::Positions;
+use super::positions::Positions;
 use crate::error::ClientError;
 
 /// A consumer's cumulative statistics.

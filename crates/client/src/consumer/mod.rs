@@ -35,7 +35,7 @@ mod subscribed;
 
 pub use assignor::{Assignment, Assignor, Layout, Member, PartitionAssignor};
 pub use batch::{BorrowedRecord, BorrowedRecords, ConsumerBatch};
-pub use commits::{GroupMetadata, Offsets, PendingCommit, TopicIds};
+pub use commits::PendingCommit;
 pub use metrics::ConsumerMetrics;
 pub use receiving::RecordStream;
 pub use record::ConsumerRecord;

@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use model::{ErrorCode, TopicPartition};
 use tokio::time::Instant;
 
+use super::Consumer;
+use super::positions::Place;
 use crate::admin::{FoundOffset, OffsetSpec};
 use crate::backoff::{Backoff, NEW_PARTITION_WAIT};
-use crate::consumer::Consumer;
-use crate::consumer::positions::Place;
 use crate::error::ClientError;
 
 impl Consumer {

@@ -11,7 +11,7 @@ use wire::internal::consumer_protocol::{
 use wire::messages::join_group::JoinGroupResponseMember;
 use wire::{DecodeError, EncodeError, Message, Reader, Str};
 
-use crate::consumer::assignor::Member;
+use super::assignor::Member;
 
 fn encode<M: Message>(message: &M) -> Result<Bytes, EncodeError> {
     let body = message.to_bytes(M::MAX_VERSION)?;

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use futures_core::Stream;
 
-use crate::consumer::gathering::UpTo;
-use crate::consumer::{Consumer, ConsumerBatch, ConsumerRecord};
+use super::gathering::UpTo;
+use super::{Consumer, ConsumerBatch, ConsumerRecord};
 use crate::error::ClientError;
 
 impl Consumer {

@@ -10,12 +10,12 @@ use wire::messages::consumer_group_heartbeat::{
     ConsumerGroupHeartbeatRequest, ConsumerGroupHeartbeatResponse, TopicPartitions,
 };
 
-use super::GroupMetadata;
 use super::commits::{Identity, Renewal};
 use super::group::{GroupEvent, Partitions, Subscription, when_missing};
 use crate::client::Client;
 use crate::config::ConsumerConfig;
 use crate::error::ClientError;
+use crate::group_offsets::GroupMetadata;
 use crate::member::heartbeats::{self, Handed, Head, JOINS, PostOf, Protocol};
 use crate::member::link::{Link, Told, Wish};
 use crate::member::milliseconds;

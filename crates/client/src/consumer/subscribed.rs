@@ -13,12 +13,12 @@ use super::commits::{Commits, Identity};
 use super::group::{GroupEvent, Membership, Partitions, Subscription};
 use super::pattern::TopicPattern;
 use super::positions::Positions;
-use super::{Consumer, ConsumerRecord, GroupMetadata, Interest, Offsets, PendingCommit, TopicIds};
-use crate::admin::CommittedOffset;
+use super::{Consumer, ConsumerRecord, Interest, PendingCommit};
 use crate::aside::Aside;
 use crate::client::Client;
 use crate::config::{ConsumerConfig, GroupProtocol};
 use crate::error::ClientError;
+use crate::group_offsets::{CommittedOffset, GroupMetadata, Offsets, TopicIds};
 use crate::metadata::Metadata;
 use crate::patience::Patience;
 

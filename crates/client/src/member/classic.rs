@@ -18,8 +18,8 @@ use super::{LEAVE_TIMEOUT, milliseconds};
 use crate::backoff::Backoff;
 use crate::client::Client;
 use crate::connection::{Boxed, Connection};
-use crate::consumer::GroupMetadata;
 use crate::error::{BrokerError, ClientError};
+use crate::group_offsets::GroupMetadata;
 use crate::patience::Patience;
 
 /// How much longer than the rebalance itself the answer to a JoinGroup may take.

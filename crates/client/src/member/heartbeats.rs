@@ -14,8 +14,8 @@ use super::LEAVE_TIMEOUT;
 use super::link::{Closed, Link, Post, Wish};
 use crate::backoff::Backoff;
 use crate::client::Client;
-use crate::consumer::GroupMetadata;
 use crate::error::{BrokerError, ClientError};
+use crate::group_offsets::GroupMetadata;
 use crate::patience::Patience;
 
 /// The epochs of a member that joins, of one that leaves, and of a static one that will be back.

@@ -11,8 +11,8 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::JoinHandle;
 use tokio::time::Instant;
 
-use crate::consumer::GroupMetadata;
 use crate::error::ClientError;
+use crate::group_offsets::GroupMetadata;
 
 /// What an owner wants and has.
 pub(crate) trait Wish: Clone + Send + Sync + 'static {

@@ -16,8 +16,8 @@ use super::link::{Link, Told, Wish};
 use super::milliseconds;
 use super::topology::{Topology, pairs};
 use crate::client::Client;
-use crate::consumer::GroupMetadata;
 use crate::error::ClientError;
+use crate::group_offsets::GroupMetadata;
 
 /// A task: one partition of a subtopology.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -17,15 +17,15 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use wire::records::{Attributes, Codec, Compression};
 
+use super::batch::{Batch, Identity, Sequence};
+use super::encoder::Format;
+use super::metrics::ProducerMetrics;
+use super::record::RecordView;
+use super::sent::{Sent, Stored};
+use super::topics::Topics;
 use crate::config::{ClientConfig, ProducerConfig};
 use crate::error::ClientError;
 use crate::metadata::Metadata;
-use crate::producer::batch::{Batch, Identity, Sequence};
-use crate::producer::encoder::Format;
-use crate::producer::metrics::ProducerMetrics;
-use crate::producer::record::RecordView;
-use crate::producer::sent::{Sent, Stored};
-use crate::producer::topics::Topics;
 
 mod transaction;
 

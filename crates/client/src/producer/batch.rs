@@ -9,10 +9,10 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 use wire::records::{Batch as WireBatch, BuildError, DecompressionLimit, HeaderRef, Producer};
 
+use super::encoder::{Encoder, Format};
+use super::record::RecordView;
+use super::sent::{Answering, Sent, Stored};
 use crate::error::ClientError;
-use crate::producer::encoder::{Encoder, Format};
-use crate::producer::record::RecordView;
-use crate::producer::sent::{Answering, Sent, Stored};
 
 /// Who a producer is to the broker.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

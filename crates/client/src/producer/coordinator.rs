@@ -20,13 +20,13 @@ use wire::messages::txn_offset_commit::{
     TxnOffsetCommitResponse,
 };
 
+use super::accumulator::{Protocol, Standing};
+use super::batch::Identity;
 use crate::backoff::Backoff;
 use crate::client::{Client, Coordinated, Use};
-use crate::consumer::{GroupMetadata, Offsets, TopicIds};
 use crate::error::{BrokerError, ClientError};
+use crate::group_offsets::{GroupMetadata, Offsets, TopicIds};
 use crate::patience::Patience;
-use crate::producer::accumulator::{Protocol, Standing};
-use crate::producer::batch::Identity;
 
 /// The last version of AddPartitionsToTxn for clients; later ones are between brokers.
 const ADD_PARTITIONS_MAX: i16 = 3;

@@ -12,7 +12,7 @@ use wire::records::{
     Attributes, BATCH_HEADER_SIZE, BatchHeader, BuildError, Codec, Compression, HeaderRef, Producer, compress,
 };
 
-use crate::producer::record::RecordView;
+use super::record::RecordView;
 
 /// The bytes of a batch that its length does not count: the base offset and the length itself.
 const LOG_OVERHEAD: usize = 12;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use ::metrics::{Counter, Histogram, counter, histogram};
 
-use crate::producer::accumulator::Finished;
-use crate::producer::batch::Batch;
+use super::accumulator::Finished;
+use super::batch::Batch;
 
 /// A producer's cumulative statistics.
 ///

@@ -4,8 +4,8 @@
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 
+use super::record::RecordView;
 use crate::metadata::Topic;
-use crate::producer::record::RecordView;
 
 /// A custom partitioner, for [`Producer::with_partitioner`](crate::Producer::with_partitioner).
 pub trait Partitioner: Send + Sync + 'static {

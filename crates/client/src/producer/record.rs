@@ -4,7 +4,7 @@ use bytes::Bytes;
 use model::TopicPartition;
 use wire::records::{HeaderRef, RecordHeader};
 
-use crate::producer::encoder::varint_size;
+use super::encoder::varint_size;
 
 /// A record to send.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

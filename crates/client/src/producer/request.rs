@@ -11,11 +11,11 @@ use wire::messages::produce::{
 };
 use wire::{Records, Str};
 
+use super::accumulator::{Outcome, Protocol};
+use super::batch::Batch;
 use crate::config::ProducerConfig;
 use crate::error::{BrokerError, ClientError};
 use crate::metadata::Metadata;
-use crate::producer::accumulator::{Outcome, Protocol};
-use crate::producer::batch::Batch;
 
 /// The last version before topics are named by nothing but their ids.
 const NAMED_UP_TO: i16 = 12;

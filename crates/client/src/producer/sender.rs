@@ -16,18 +16,18 @@ use tokio::time::Instant;
 use wire::messages::init_producer_id::InitProducerIdRequest;
 use wire::messages::produce::{LeaderIdAndEpoch, ProduceRequest};
 
+use super::Shared;
+use super::accumulator::{Finished, Outcome, Protocol, Ready};
+use super::batch::Identity;
+use super::coordinator::pause_for_markers;
+use super::metrics::Hooks;
+use super::request::{Answered, Prepared, outcomes, prepare};
 use crate::backoff::Backoff;
 use crate::client::{Client, Use, WhenMissing};
 use crate::config::{Acks, ProducerConfig};
 use crate::error::{BrokerError, ClientError, without_leader};
 use crate::metadata::Metadata;
 use crate::patience::{FailingPartition, Patience};
-use crate::producer::Shared;
-use crate::producer::accumulator::{Finished, Outcome, Protocol, Ready};
-use crate::producer::batch::Identity;
-use crate::producer::coordinator::pause_for_markers;
-use crate::producer::metrics::Hooks;
-use crate::producer::request::{Answered, Prepared, outcomes, prepare};
 
 /// How long the sender sleeps when there is nothing to wait for.
 const IDLE: Duration = Duration::from_secs(60);

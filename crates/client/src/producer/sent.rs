@@ -10,8 +10,8 @@ use model::TopicPartition;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::record::Delivery;
 use crate::error::ClientError;
-use crate::producer::record::Delivery;
 
 /// Where a batch, or a part of one, went.
 #[derive(Clone, Debug)]

@@ -7,11 +7,11 @@ use std::time::Duration;
 use model::TopicPartition;
 use tokio::time::Instant;
 
+use super::partitioner::{StickyPartition, crc32, partition_for_key};
+use super::record::RecordView;
 use crate::config::{ClientConfig, KeyHash, ProducerConfig};
 use crate::error::ClientError;
 use crate::metadata::{Metadata, Topic};
-use crate::producer::partitioner::{StickyPartition, crc32, partition_for_key};
-use crate::producer::record::RecordView;
 
 /// How partitions are chosen.
 #[derive(Debug)]

@@ -4,11 +4,11 @@
 use model::ErrorCode;
 use tokio::time::timeout;
 
-use crate::consumer::{GroupMetadata, Offsets, TopicIds};
+use super::accumulator::{Phase, Protocol, Standing, Transaction};
+use super::coordinator::{Coordinator, End};
+use super::{Hurry, Producer};
 use crate::error::ClientError;
-use crate::producer::accumulator::{Phase, Protocol, Standing, Transaction};
-use crate::producer::coordinator::{Coordinator, End};
-use crate::producer::{Hurry, Producer};
+use crate::group_offsets::{GroupMetadata, Offsets, TopicIds};
 
 impl Producer {
     /// Initializes transactions. Call it once, before the first transaction. Fences any previous producer

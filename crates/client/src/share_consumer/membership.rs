@@ -10,8 +10,8 @@ use wire::messages::share_group_heartbeat::{ShareGroupHeartbeatRequest, ShareGro
 
 use super::{Key, Reader};
 use crate::client::WhenMissing;
-use crate::consumer::GroupMetadata;
 use crate::error::ClientError;
+use crate::group_offsets::GroupMetadata;
 use crate::member::heartbeats::{self, Head, JOINS, PostOf, Protocol};
 use crate::member::link::{Link, Told, Wish};
 

@@ -9,12 +9,13 @@ use gracchus_client::member::{
     StreamsMember, StreamsMemberConfig, Subtopology, Task, Tasks, Topology,
 };
 use gracchus_client::{
-    Acknowledge, AcknowledgementMode, Assignment, Bytes, Client, ClientConfig, CommittedOffset, Consumer,
-    ConsumerConfig, ConsumerEvent, ErrorCode, GroupProtocol, Layout, Member, OffsetReset, Offsets,
-    PartitionAssignor, Producer, ProducerConfig, ProducerRecord, ShareConsumer, ShareConsumerConfig,
-    TopicPartition, WhenMissing,
+    Acknowledge, AcknowledgementMode, Assignment, Bytes, Client, ClientConfig, Consumer, ConsumerConfig,
+    ConsumerEvent, ErrorCode, GroupProtocol, Layout, Member, OffsetReset, PartitionAssignor, Producer,
+    ProducerConfig, ProducerRecord, ShareConsumer, ShareConsumerConfig, TopicPartition, WhenMissing,
 };
 use test_cluster::TestCluster;
+
+use crate::transacting::offsets as offset;
 
 const PARTITIONS: usize = 4;
 const MOMENT: Duration = Duration::from_millis(5);
@@ -373,15 +374,6 @@ async fn an_assignor_of_the_application_divides_and_a_rebalance_can_be_asked_for
             ConsumerEvent::Revoking(partition.to_vec())
         );
     }
-}
-
-fn offset(offset: i64) -> Offsets {
-    let committed = CommittedOffset {
-        offset,
-        leader_epoch: -1,
-        metadata: String::new(),
-    };
-    Offsets::from([(TopicPartition::new("t", 0), committed)])
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -88,7 +88,7 @@ async fn committed(client: &Client, partition: i32) -> Vec<String> {
     values
 }
 
-fn offsets(offset: i64) -> Offsets {
+pub(crate) fn offsets(offset: i64) -> Offsets {
     let committed = CommittedOffset {
         offset,
         leader_epoch: -1,

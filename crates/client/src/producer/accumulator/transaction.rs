@@ -9,8 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use model::{ErrorCode, TopicPartition};
 
 use super::Accumulator;
-use crate::consumer::{GroupMetadata, Offsets, TopicIds};
 use crate::error::ClientError;
+use crate::group_offsets::{GroupMetadata, Offsets, TopicIds};
 use crate::producer::batch::Identity;
 
 /// How partitions become part of a transaction.
