@@ -11,7 +11,7 @@ use client::{
 };
 
 use crate::error::{Result, StreamsError};
-use crate::task::Reaction;
+use crate::processor::Reaction;
 
 const CACHE_BYTES: usize = 10 << 20;
 /// Java's for applications: so long the successor of a dead instance may have to wait.

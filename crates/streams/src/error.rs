@@ -1,10 +1,9 @@
 //! Why a topology cannot be built, or does not go on.
 
+use std::fmt;
 use std::sync::Arc;
 
-use client::{ClientError, SerdeError};
-
-use crate::record::Origin;
+use client::{ClientError, ConsumerRecord, SerdeError, TopicPartition};
 
 /// The result type of this crate.
 pub type Result<T = (), E = StreamsError> = std::result::Result<T, E>;
@@ -83,5 +82,29 @@ impl StreamsError {
 impl From<ClientError> for StreamsError {
     fn from(error: ClientError) -> StreamsError {
         StreamsError::Client(Box::new(error))
+    }
+}
+
+/// The position of an input record.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Origin {
+    /// The topic and partition.
+    pub partition: TopicPartition,
+    /// The offset.
+    pub offset: i64,
+}
+
+impl Origin {
+    pub(crate) fn of(record: &ConsumerRecord) -> Origin {
+        Origin {
+            partition: record.partition.clone(),
+            offset: record.offset,
+        }
+    }
+}
+
+impl fmt::Display for Origin {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "offset {} of {}", self.offset, self.partition)
     }
 }

@@ -24,16 +24,18 @@ pub use dsl::{
     Branches, Cogrouped, GlobalTable, GroupedStream, GroupedTable, Materialized, Stream, StreamsBuilder,
     Table,
 };
-pub use error::{Result, StreamsError};
-pub use processor::{Clock, Context, Processor, Punctuation, Schedule, Setup, from_fn};
-pub use record::{Data, Origin, Record, Stamped, Storable};
+pub use error::{Origin, Result, StreamsError};
+pub use processor::{Clock, Context, Processor, Punctuation, Reaction, Schedule, TaskId, from_fn};
+pub use record::{Data, Record, Stamped, Storable};
 pub use runtime::{KeyLocation, Role, Scope, State, Streams};
-pub use state::{BySession, ByWindow, SessionEntries, SessionStore, WindowEntries, WindowStore};
+pub use state::{
+    BySession, ByWindow, SessionEntries, SessionStore, SessionWindow, StoreId, TimeWindow, Window,
+    WindowEntries, WindowSize, WindowStore, Windowed,
+};
 pub use state::{Entries, KeyValue, KeyValueStore, Order, StoreHandle, Stored, Touched};
-pub use task::{Reaction, TaskId};
 pub use test_driver::TestDriver;
-pub use topology::{Node, Sink, Source, StoreId, Topic, Topology};
+pub use topology::{Node, Setup, Sink, Source, Topic, Topology};
 pub use windows::{
-    EmitStrategy, JoinWindows, SessionWindow, SessionWindows, SlidingWindows, Suppressed, TimeWindow,
-    TimeWindows, Window, WindowSize, Windowed, WindowedStream, Windows,
+    EmitStrategy, JoinWindows, SessionWindows, SlidingWindows, Suppressed, TimeWindows, WindowedStream,
+    Windows,
 };

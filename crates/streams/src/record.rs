@@ -1,11 +1,6 @@
 //! What flows through a topology, and how its keys and values become bytes.
 
-use std::fmt;
-
-use client::{
-    ConsumerRecord, Decode, Encode, Encoded, Part, RecordHeaders, Serde, SerdeContext, SerdeError,
-    TopicPartition,
-};
+use client::{Decode, Encode, Encoded, Part, RecordHeaders, Serde, SerdeContext, SerdeError};
 
 use crate::error::{Result, StreamsError};
 
@@ -87,30 +82,6 @@ pub struct Stamped<V> {
     pub value: V,
     /// The event time, in milliseconds since the Unix epoch.
     pub timestamp: i64,
-}
-
-/// The position of an input record.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Origin {
-    /// The topic and partition.
-    pub partition: TopicPartition,
-    /// The offset.
-    pub offset: i64,
-}
-
-impl Origin {
-    pub(crate) fn of(record: &ConsumerRecord) -> Origin {
-        Origin {
-            partition: record.partition.clone(),
-            offset: record.offset,
-        }
-    }
-}
-
-impl fmt::Display for Origin {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "offset {} of {}", self.offset, self.partition)
-    }
 }
 
 /// Appends the bytes of a key or a value; nothing where it is null or fails. Waits for a registry with the whole thread.

@@ -10,10 +10,11 @@ use client::{
 };
 
 use crate::error::{Result, StreamsError};
+use crate::processor::{Reaction, TaskId, TaskSettings};
 use crate::record::{Record, decode, encode};
-use crate::state::{MemoryEngine, SharedStore, Stored};
-use crate::task::{Reaction, Task, TaskId, TaskSettings};
-use crate::topology::{Plan, StoreId, Topology};
+use crate::state::{MemoryEngine, SharedStore, StoreId, Stored};
+use crate::task::Task;
+use crate::topology::{Plan, Topology};
 
 /// The application's id, with which the names of internal topics begin.
 const APPLICATION_ID: &str = "test";

@@ -9,7 +9,7 @@ pub(crate) mod protocol;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::task::TaskId;
+use crate::processor::TaskId;
 
 pub(crate) type Tasks = BTreeSet<TaskId>;
 

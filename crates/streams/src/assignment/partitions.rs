@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use crate::error::{Result, StreamsError};
-use crate::task::TaskId;
-use crate::topology::{Plan, StoreId, Subtopology};
+use crate::processor::TaskId;
+use crate::state::StoreId;
+use crate::topology::{Plan, Subtopology};
 
 /// Numbers of partitions, by topic.
 pub(crate) type Counts = BTreeMap<Arc<str>, i32>;

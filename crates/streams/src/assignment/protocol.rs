@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::{Buf, BufMut, Bytes};
 
 use super::{Share, Tasks};
-use crate::task::TaskId;
+use crate::processor::TaskId;
 
 /// The kind of the group. Not `consumer`: tools would read the bytes as a consumer's.
 pub(crate) const PROTOCOL_TYPE: &str = "gracchus-streams";

@@ -26,10 +26,10 @@ pub use table::Table;
 pub(crate) use table::{Change, Found, View};
 
 use crate::error::Result;
-use crate::processor::{Context, Processor, Setup};
+use crate::processor::{Context, Processor};
 use crate::record::{Data, Record, Storable};
-use crate::state::{StoreHandle, Stored};
-use crate::topology::{Destination, Node, Sink, Source, StoreId, Topology};
+use crate::state::{StoreHandle, StoreId, Stored};
+use crate::topology::{Destination, Node, Setup, Sink, Source, Topology};
 
 /// Chooses among a number of partitions by the bytes of a key, where not all of them count: those of a window do not.
 pub(crate) type KeyPartitioner = Arc<dyn Fn(&[u8], i32) -> i32 + Send + Sync>;

@@ -4,9 +4,10 @@ use client::Encode;
 
 use super::{GroupedStream, KeyPartitioner, Materialized, NullKeys, StreamsBuilder, Table, updates};
 use crate::error::Result;
-use crate::processor::{Context, Processor, Setup};
+use crate::processor::{Context, Processor};
 use crate::record::{Data, Record, Storable};
-use crate::topology::{Node, Sink, StoreId};
+use crate::state::StoreId;
+use crate::topology::{Node, Setup, Sink};
 
 /// A record stream with keys `K` and values `V`: Java's `KStream`. It can feed any number of operations, and
 /// each receives every record. Output records inherit the timestamp and headers of their input.

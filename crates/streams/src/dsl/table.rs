@@ -4,10 +4,9 @@ use std::sync::Arc;
 
 use super::{KeyPartitioner, Materialized, Stream, StreamsBuilder, updates};
 use crate::error::Result;
-use crate::processor::Setup;
 use crate::record::{Data, Stamped, Storable};
-use crate::state::{KeyValue, StoreHandle, Stored};
-use crate::topology::{Node, StoreId};
+use crate::state::{KeyValue, StoreHandle, StoreId, Stored};
+use crate::topology::{Node, Setup};
 
 /// What a table's node forwards for a key.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -9,10 +9,10 @@ use client::RecordHeaders;
 
 use super::{Change, Materialized, StreamsBuilder, Table, View};
 use crate::error::Result;
-use crate::processor::{Context, Processor, Setup};
+use crate::processor::{Context, Processor};
 use crate::record::{Data, Record, Stamped, Storable};
 use crate::state::{KeyValue, KeyValueStore, StoreHandle, Touched};
-use crate::topology::Node;
+use crate::topology::{Node, Setup};
 
 /// Why a record is left out.
 pub(crate) const NULL_KEY: &str = "null key";

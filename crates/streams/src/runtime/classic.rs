@@ -16,7 +16,7 @@ use super::{Shared, topics};
 use crate::assignment::protocol::{self, Host, PROTOCOL_NAME, PROTOCOL_TYPE, Subscription, Verdict};
 use crate::assignment::{Member, Problem, Share, Tasks, partitions};
 use crate::error::{Result, StreamsError};
-use crate::task::TaskId;
+use crate::processor::TaskId;
 
 #[derive(Clone, Copy, PartialEq)]
 enum Phase {

@@ -16,8 +16,7 @@ use super::status::Command;
 use super::{Shared, topics, worker};
 use crate::assignment::partitions;
 use crate::error::{Result, StreamsError};
-use crate::state::SharedStore;
-use crate::topology::StoreId;
+use crate::state::{SharedStore, StoreId};
 
 /// The shortest pause between two rounds of upkeep.
 const PAUSE: Duration = Duration::from_millis(100);

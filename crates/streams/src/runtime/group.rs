@@ -11,7 +11,7 @@ use super::streams_group::StreamsGroup;
 use crate::assignment::Share;
 use crate::config::Rebalancing;
 use crate::error::Result;
-use crate::task::TaskId;
+use crate::processor::TaskId;
 
 /// What a thread has to act on.
 pub(super) enum Change {

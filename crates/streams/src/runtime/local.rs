@@ -14,9 +14,9 @@ use super::marks::Checkpoint;
 use crate::assignment::partitions;
 use crate::config::StreamsConfig;
 use crate::error::{Result, StreamsError};
-use crate::state::{MemoryEngine, SharedStore, StateDir};
-use crate::task::TaskId;
-use crate::topology::{Plan, StoreId};
+use crate::processor::TaskId;
+use crate::state::{MemoryEngine, SharedStore, StateDir, StoreId};
+use crate::topology::Plan;
 
 pub(super) type Stores = BTreeMap<StoreId, SharedStore>;
 

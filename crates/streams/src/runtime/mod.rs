@@ -39,7 +39,7 @@ use crate::assignment::partitions::Counts;
 use crate::assignment::protocol::Host;
 use crate::config::StreamsConfig;
 use crate::error::{Result, StreamsError};
-use crate::task::TaskId;
+use crate::processor::TaskId;
 use crate::topology::{Plan, Topology};
 
 /// A running instance of an application: Java's `KafkaStreams`. All methods take `&self` and need no async

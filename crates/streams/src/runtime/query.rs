@@ -12,10 +12,9 @@ use super::local::Role;
 use super::{Shared, Streams};
 use crate::assignment::partitions;
 use crate::error::{Result, StreamsError};
+use crate::processor::TaskId;
 use crate::record::encode;
-use crate::state::{Bounds, Engine, Order, Pages, SharedStore, Stored, Visit, Writes};
-use crate::task::TaskId;
-use crate::topology::StoreId;
+use crate::state::{Bounds, Engine, Order, Pages, SharedStore, StoreId, Stored, Visit, Writes};
 
 /// Selects the local partitions of a store that a query reads. Default: all active partitions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use super::local::{Local, Role};
 use super::marks::Checkpoint;
+use crate::processor::TaskId;
 use crate::state::Order;
-use crate::task::TaskId;
 use crate::topology::Plan;
 use crate::{KeyValue, Materialized, Record, StreamsBuilder, StreamsConfig, from_fn};
 

@@ -14,10 +14,9 @@ use client::{
 use super::marks::Checkpoint;
 use super::worker::wall_clock;
 use crate::config::StreamsConfig;
-use crate::error::Result;
-use crate::record::Origin;
+use crate::error::{Origin, Result};
+use crate::processor::Reaction;
 use crate::state::SharedStore;
-use crate::task::Reaction;
 
 /// Each poll is one write to an engine.
 const RECORDS_A_POLL: usize = 4000;

@@ -12,7 +12,7 @@ use super::{Shared, topics};
 use crate::assignment::protocol::Host;
 use crate::assignment::{Share, Tasks, partitions};
 use crate::error::{Result, StreamsError};
-use crate::task::TaskId;
+use crate::processor::TaskId;
 
 /// How often the member is given the places of the stores.
 const OFFSETS_EVERY: Duration = Duration::from_secs(1);

@@ -18,7 +18,8 @@ use super::running::Running;
 use super::{Shared, topics, worker};
 use crate::assignment::{Share, partitions};
 use crate::error::{Result, StreamsError};
-use crate::task::{Output, Reaction, Task, TaskId, TaskSettings};
+use crate::processor::{Output, Reaction, TaskId, TaskSettings};
+use crate::task::Task;
 
 /// A task that does not run.
 struct Waiting {

@@ -6,10 +6,9 @@ use std::sync::Arc;
 
 use client::{Encoded, Part};
 
-use super::{Layout, Order, Pages, SharedStore, Stored, Touched};
+use super::{Layout, Order, Pages, SharedStore, Stored, Touched, Unsent};
 use crate::error::{Result, StreamsError};
 use crate::record::{Stamped, Storable, decode, encode};
-use crate::task::Unsent;
 
 /// The store type for one value per key; see [`KeyValueStore`].
 #[derive(Debug)]

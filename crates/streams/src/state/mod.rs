@@ -15,6 +15,7 @@ mod session;
 mod store;
 mod timed;
 mod window;
+mod windowed;
 
 use std::fmt;
 use std::sync::Arc;
@@ -29,9 +30,10 @@ pub use store::Touched;
 pub(crate) use store::{Pages, SharedStore, Store};
 pub(crate) use timed::{Timed, Walk};
 pub use window::{ByWindow, WindowEntries, WindowStore};
+pub(crate) use windowed::millis;
+pub use windowed::{SessionWindow, TimeWindow, Window, WindowSize, Windowed};
 
 use crate::error::Result;
-use crate::topology::StoreId;
 
 /// How the entries of a kind of store stand in its changelog. Values and timestamps are the same in both.
 pub trait Layout: Send + Sync + 'static {
@@ -114,5 +116,27 @@ impl<S> Clone for StoreHandle<S> {
 impl<S> fmt::Debug for StoreHandle<S> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "StoreHandle({})", self.name)
+    }
+}
+
+/// The untyped id of a store in a topology.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct StoreId(pub(crate) usize);
+
+/// What is known of a deferred result, for its dead-letter record.
+#[derive(Default)]
+pub(crate) struct Unsent {
+    pub(crate) topic: Option<Arc<str>>,
+    pub(crate) key: Option<Vec<u8>>,
+    pub(crate) value: Option<Vec<u8>>,
+}
+
+impl Unsent {
+    pub(crate) fn new(topic: &Arc<str>, key: &[u8], value: Option<&[u8]>) -> Unsent {
+        Unsent {
+            topic: Some(topic.clone()),
+            key: Some(key.to_vec()),
+            value: value.map(<[u8]>::to_vec),
+        }
     }
 }

@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::timed::inclusive;
+use super::windowed::{SessionWindow, Windowed, millis};
 use super::{Layout, Order, Segments, Shape, SharedStore, Slot, Stored, Timed, Walk};
 use crate::error::Result;
 use crate::record::Storable;
-use crate::windows::{SessionWindow, Windowed, millis};
 
 /// The store type for values by key and session; see [`SessionStore`].
 #[derive(Debug)]

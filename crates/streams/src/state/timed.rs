@@ -5,10 +5,9 @@ use std::ops::{Bound, ControlFlow, RangeBounds, RangeInclusive};
 use client::{Encoded, Part};
 
 use super::segments::{self, Marks, Segments, Shape, Slot, Timeline};
-use super::{Order, Pages, SharedStore, Store};
+use super::{Order, Pages, SharedStore, Store, Unsent};
 use crate::error::{Result, StreamsError};
 use crate::record::{Stamped, Storable, decode, encode};
-use crate::task::Unsent;
 
 /// Who is shown entries until it has enough.
 pub(crate) type VisitSlots<'a> = &'a mut dyn FnMut(Slot, Stamped<&[u8]>) -> ControlFlow<()>;

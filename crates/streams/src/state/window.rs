@@ -7,10 +7,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::timed::inclusive;
+use super::windowed::{TimeWindow, Windowed, millis};
 use super::{Layout, Order, Segments, Shape, SharedStore, Slot, Stored, Timed, Walk};
 use crate::error::Result;
 use crate::record::{Stamped, Storable};
-use crate::windows::{TimeWindow, Windowed, millis};
 
 /// The store type for values by key and window start time; see [`WindowStore`].
 #[derive(Debug)]

@@ -1,45 +1,19 @@
 //! A task: one subtopology for one partition. Records come in, are processed in the order of their timestamps, and what
-//! is to be written gathers in an [`Output`].
+//! is to be written gathers in an [`Output`](crate::processor::Output).
 //!
 //! Time is an argument, and nothing here speaks to a broker: threads and the test driver run the same tasks.
-
-mod environment;
-pub(crate) mod instances;
-mod output;
-mod reaction;
 
 use std::any::Any;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, VecDeque};
-use std::fmt;
 use std::sync::Arc;
 
 use client::{ConsumerRecord, RecordHeaders, TopicPartition};
-pub(crate) use environment::{Environment, TaskSettings, Timer};
-pub(crate) use instances::{Head, Instance};
-pub(crate) use output::Output;
-pub use reaction::Reaction;
-pub(crate) use reaction::Unsent;
 
 use crate::error::Result;
-use crate::processor::{Clock, Punctuation, Schedule, Setup};
-use crate::state::SharedStore;
-use crate::topology::{NodeKind, Plan, StoreId};
-
-/// The id of a task, displayed as `SUBTOPOLOGY_PARTITION` as in Java.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct TaskId {
-    /// The subtopology's index, from 0.
-    pub subtopology: usize,
-    /// The partition of the task's input topics and changelogs.
-    pub partition: i32,
-}
-
-impl fmt::Display for TaskId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}_{}", self.subtopology, self.partition)
-    }
-}
+use crate::processor::{Clock, Environment, Punctuation, Schedule, TaskId, TaskSettings};
+use crate::state::{SharedStore, StoreId, Unsent};
+use crate::topology::{Head, Instance, NodeKind, Plan, Setup};
 
 /// One partition that a task reads.
 pub(crate) struct Input {

@@ -4,8 +4,10 @@
 //! kept until the topology is run or described ([`Plan`]).
 
 mod ends;
+mod instances;
 mod picture;
 mod plan;
+mod setup;
 
 use std::any::Any;
 use std::collections::BTreeSet;
@@ -16,14 +18,14 @@ use std::sync::Arc;
 use client::{Decode, Encode};
 pub(crate) use ends::{Destination, Partitioner, Timestamps};
 pub use ends::{Sink, Source, Topic};
+pub(crate) use instances::{Head, Instance};
 pub(crate) use plan::{Plan, Subtopology};
+pub use setup::Setup;
 
 use crate::error::Result;
-use crate::processor::{Processor, Setup};
+use crate::processor::Processor;
 use crate::record::Data;
-use crate::state::{Layout, StoreHandle, Stored};
-use crate::task::{Head, Instance, instances};
-use crate::windows::Closing;
+use crate::state::{Layout, StoreHandle, StoreId, Stored};
 
 /// A handle to a source or processor node that forwards keys `K` and values `V`. Use it as the parent of
 /// other nodes.
@@ -45,10 +47,6 @@ impl<K, V> fmt::Debug for Node<K, V> {
         write!(f, "Node({})", self.index)
     }
 }
-
-/// The untyped id of a store in a topology.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct StoreId(pub(crate) usize);
 
 /// Makes a node for a task, given the inlets of its children.
 type Make = Arc<dyn Fn(&mut Setup<'_>, &[&dyn Any]) -> Result<Instance> + Send + Sync>;
@@ -294,4 +292,12 @@ fn find_store<S: Stored>(stores: &[StoreSpec], name: &str) -> Option<StoreHandle
     let index = stores.iter().position(|spec| &*spec.name == name)?;
     let kind = stores[index].kind.clone().downcast().ok()?;
     Some(StoreHandle::new(StoreId(index), stores[index].name.clone(), kind))
+}
+
+/// What the children of a windowed aggregation need to know about its windows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Closing {
+    /// How long after its end a window closes.
+    pub(crate) delay: i64,
+    pub(crate) size: i64,
 }

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use super::{NodeKind, Plan, StoreId, Topic, Topology};
+use super::{NodeKind, Plan, Topic, Topology};
 use crate::error::Result;
+use crate::state::StoreId;
 
 impl Topology {
     /// Describes the subtopologies and their nodes in the format of Kafka Streams. Fails if the topology is

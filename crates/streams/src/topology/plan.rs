@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::{NodeKind, NodeSpec, StoreId, StoreSpec, Topic, Topology, find_store};
+use super::{NodeKind, NodeSpec, StoreSpec, Topic, Topology, find_store};
 use crate::error::{Result, StreamsError};
-use crate::state::{StoreHandle, Stored};
+use crate::state::{StoreHandle, StoreId, Stored};
 
 /// The longest name of a topic.
 const NAME_BYTES_MAX: usize = 249;

@@ -4,14 +4,14 @@ use std::marker::PhantomData;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use super::NULL_KEY;
 use super::kinds::Kind;
 use super::results::{Children, Results};
-use super::{NULL_KEY, SessionWindow, Window, Windowed};
 use crate::dsl::Change;
 use crate::error::Result;
 use crate::processor::Processor;
 use crate::record::{Data, Record, Stamped, Storable};
-use crate::state::{Order, Slot};
+use crate::state::{Order, SessionWindow, Slot, Window, Windowed};
 
 const CLOSED: &str = "window closed";
 

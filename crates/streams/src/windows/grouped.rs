@@ -4,17 +4,18 @@ use std::marker::PhantomData;
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::Windows;
 use super::aggregate::{Aggregating, Fold, Merge};
 use super::kinds::{Kind, Windowing};
+use super::partitioner::partition_without_window;
 use super::results::{Forward, Results};
-use super::windowed::partition_without_window;
-use super::{SessionWindow, TimeWindow, Window, Windowed, Windows, millis};
 use crate::dsl::{Found, GroupedStream, Materialized, Table, View};
 use crate::error::Result;
-use crate::processor::Setup;
 use crate::record::Storable;
-use crate::state::{BySession, ByWindow, Segments, Shape, Timed};
-use crate::topology::{StoreId, Topology};
+use crate::state::{
+    BySession, ByWindow, Segments, SessionWindow, Shape, StoreId, TimeWindow, Timed, Window, Windowed, millis,
+};
+use crate::topology::{Setup, Topology};
 
 /// When a windowed aggregation emits results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

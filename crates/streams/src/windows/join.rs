@@ -7,13 +7,12 @@ use client::{Part, RecordHeaders};
 
 use super::recent::{History, Partners};
 use super::unmatched::{BySide, Side, Unmatched};
-use super::{NULL_KEY, Untyped, millis, suffixed};
+use super::{NULL_KEY, Untyped, suffixed};
 use crate::dsl::{Materialized, NullKeys, Stream};
 use crate::error::Result;
 use crate::processor::{Context, Processor};
 use crate::record::{Data, Record, Storable, decode};
-use crate::state::{ByWindow, Segments, Shape};
-use crate::task::Unsent;
+use crate::state::{ByWindow, Segments, Shape, Unsent, millis};
 
 /// The window of a stream-stream join: the maximum time difference between two records, in whole
 /// milliseconds. Both bounds are inclusive.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use super::{SessionWindow, TimeWindow, Window, millis};
-use crate::state::Slot;
+use crate::state::{SessionWindow, Slot, TimeWindow, Window, millis};
+use crate::topology::Closing;
 
 /// A window specification: [`TimeWindows`], [`SlidingWindows`] or [`SessionWindows`]. All use whole
 /// milliseconds.
@@ -29,14 +29,6 @@ pub(super) enum Kind {
     Hopping { advance: i64 },
     Sliding,
     Session,
-}
-
-/// What the children of a windowed aggregation have to know of it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Closing {
-    /// How long after its end a window cannot change any more.
-    pub(super) delay: i64,
-    pub(super) size: i64,
 }
 
 impl Windowing {

@@ -8,31 +8,23 @@ mod buffer;
 mod grouped;
 mod join;
 mod kinds;
+mod partitioner;
 mod recent;
 mod results;
 mod suppress;
 mod unmatched;
-mod windowed;
 
 use std::sync::Arc;
-use std::time::Duration;
 
 pub use grouped::{EmitStrategy, WindowedStream};
 pub use join::JoinWindows;
-pub(crate) use kinds::Closing;
 pub use kinds::{SessionWindows, SlidingWindows, TimeWindows, Windows};
 pub use suppress::Suppressed;
-pub use windowed::{SessionWindow, TimeWindow, Window, WindowSize, Windowed};
 
 use crate::dsl::Materialized;
 use crate::state::{Layout, SharedStore, Stored};
 
 const NULL_KEY: &str = "null key";
-
-/// Whole milliseconds, or as many as there can be.
-pub(crate) fn millis(duration: Duration) -> i64 {
-    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
-}
 
 /// A store that is kept as another is, and named after it.
 fn suffixed(store: &Materialized, suffix: &str) -> Materialized {

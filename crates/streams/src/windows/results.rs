@@ -5,12 +5,11 @@ use std::collections::HashMap;
 use client::RecordHeaders;
 
 use super::kinds::{Kind, Windowing};
-use super::{Window, Windowed};
 use crate::dsl::Change;
 use crate::error::Result;
 use crate::processor::Context;
 use crate::record::{Record, Stamped, Storable};
-use crate::state::{Slot, Timed};
+use crate::state::{Slot, Timed, Window, Windowed};
 
 /// The context of a windowed aggregation.
 pub(super) type Children<'a, K, W, A> = Context<'a, Windowed<K, W>, Change<A>>;

@@ -7,13 +7,12 @@ use std::time::Duration;
 use client::{Encode, Encoded, Part, Resources, SerdeContext};
 
 use super::buffer::{Buffer, ByKey, Waiting};
-use super::{NULL_KEY, Untyped, Window, WindowSize, Windowed, millis, suffixed};
+use super::{NULL_KEY, Untyped, suffixed};
 use crate::dsl::{Change, Found, Materialized, Table, View};
 use crate::error::{Result, StreamsError};
 use crate::processor::{Context, Processor};
 use crate::record::{Record, Stamped, Storable, decode, encode};
-use crate::state::SharedStore;
-use crate::task::Unsent;
+use crate::state::{SharedStore, Unsent, Window, WindowSize, Windowed, millis};
 
 /// Configures how long [`Table::suppress`] buffers updates. The buffer is unbounded by default.
 #[derive(Debug)]

@@ -19,10 +19,10 @@ use super::stream::pass;
 use super::updates::{IdleTombstones, TableStore};
 use super::{Change, Materialized, NullKeys, Table};
 use crate::error::Result;
-use crate::processor::{Context, Setup, from_fn};
+use crate::processor::{Context, from_fn};
 use crate::record::{Data, Record, Storable, decode, encode};
 use crate::state::{KeyValue, StoreHandle};
-use crate::topology::{Node, Sink, Source, Topic};
+use crate::topology::{Node, Setup, Sink, Source, Topic};
 
 impl<K: Storable, V: Data + Encode> Table<K, V> {
     /// Inner foreign-key join with `other`; the result has this table's keys. `select` extracts the foreign

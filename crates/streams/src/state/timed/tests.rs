@@ -8,8 +8,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::state::engine::{Bounds, Visit, Writes};
-use crate::state::{BySession, ByWindow, Engine, MemoryEngine, StateDir, Stored, WindowStore};
-use crate::windows::SessionWindow;
+use crate::state::{BySession, ByWindow, Engine, MemoryEngine, SessionWindow, StateDir, Stored, WindowStore};
 
 const MINUTE: i64 = 60_000;
 

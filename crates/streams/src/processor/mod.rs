@@ -3,16 +3,20 @@
 //! A record goes depth first: [`Context::forward`] returns when the children are done with it. Each task has processors
 //! of its own, all on one thread, so they need not be `Send` and need no locks.
 
+mod environment;
+mod output;
+mod reaction;
+
 use std::cell::RefCell;
 use std::marker::PhantomData;
 use std::rc::Rc;
-use std::time::Duration;
 
-use crate::error::{Result, StreamsError};
-use crate::record::{Data, Origin, Record};
-use crate::state::{StoreHandle, Stored};
-use crate::task::{Environment, TaskId, Timer};
-use crate::topology::{Plan, StoreId};
+use crate::error::{Origin, Result, StreamsError};
+use crate::record::{Data, Record};
+pub use environment::TaskId;
+pub(crate) use environment::{Environment, TaskSettings, Timer};
+pub(crate) use output::Output;
+pub use reaction::Reaction;
 
 /// A stream processor: receives records with keys `K` and values `V`, and forwards zero or more records.
 pub trait Processor<K, V>: 'static {
@@ -21,10 +25,10 @@ pub trait Processor<K, V>: 'static {
     /// The output value type.
     type Value: Data;
 
-    /// Processes one record. Errors are handled by the configured [`Reaction`](crate::Reaction).
+    /// Processes one record. Errors are handled by the configured [`Reaction`].
     fn process(&mut self, record: Record<K, V>, context: &mut Context<'_, Self::Key, Self::Value>) -> Result;
 
-    /// Called when a punctuation from [`Setup::schedule`] is due. Errors here and in `flush` are handled like
+    /// Called when a punctuation from [`crate::Setup::schedule`] is due. Errors here and in `flush` are handled like
     /// processing errors.
     fn punctuate(&mut self, _due: Punctuation, _context: &mut Context<'_, Self::Key, Self::Value>) -> Result {
         Ok(())
@@ -78,58 +82,6 @@ pub struct Punctuation {
     pub schedule: Schedule,
     /// The current time on the schedule's clock, in milliseconds since the Unix epoch.
     pub timestamp: i64,
-}
-
-/// The context in which a processor is initialized, once per task, after the task's state is restored.
-pub struct Setup<'a> {
-    pub(crate) plan: &'a Plan,
-    pub(crate) node: usize,
-    pub(crate) environment: &'a mut Environment,
-}
-
-impl Setup<'_> {
-    /// Opens the task's partition of a store that is connected to this processor, or a whole global store.
-    pub fn store<S: Stored>(&mut self, handle: &StoreHandle<S>) -> Result<S::Store> {
-        let StoreId(index) = handle.id();
-        let (node, spec) = (&self.plan.nodes[self.node], self.plan.stores.get(index));
-        let may = spec.is_some_and(|spec| spec.global.is_some()) || node.stores.contains(&handle.id());
-        match self.environment.stores.get(&handle.id()).filter(|_| may) {
-            Some(store) => Ok(handle.open(store.clone())),
-            None => Err(StreamsError::invalid(format!(
-                "store `{}` is not connected to processor `{}`; pass it when adding the processor",
-                handle.name(),
-                node.name
-            ))),
-        }
-    }
-
-    /// Schedules [`Processor::punctuate`] once per `interval` (at least 1 ms). Missed intervals are skipped.
-    /// With stream time, the first call follows the first record.
-    pub fn schedule(&mut self, interval: Duration, clock: Clock) -> Schedule {
-        let interval = i64::try_from(interval.as_millis()).unwrap_or(i64::MAX).max(1);
-        let due = match clock {
-            Clock::StreamTime => 0,
-            Clock::WallClock => self.environment.now.saturating_add(interval),
-        };
-        let timers = &mut self.environment.timers;
-        timers.push(Timer {
-            node: self.node,
-            clock,
-            interval,
-            due: Some(due),
-        });
-        Schedule(timers.len() - 1)
-    }
-
-    /// Returns the task id.
-    pub fn task(&self) -> TaskId {
-        self.environment.id
-    }
-
-    /// Whether updates of tables may be held until the next commit: `statestore.cache.max.bytes` is not 0.
-    pub(crate) fn is_caching(&self) -> bool {
-        self.environment.settings.is_caching
-    }
 }
 
 /// What takes records from its parents.

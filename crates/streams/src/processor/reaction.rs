@@ -1,12 +1,12 @@
-//! What becomes of a record, or of a result that was held back, that cannot be processed.
+//! Handles records and deferred results that cannot be processed.
 
 use std::sync::Arc;
 
 use client::{ConsumerRecord, RecordHeader, RecordHeaders};
 
 use super::Environment;
-use crate::error::{Result, StreamsError};
-use crate::record::Origin;
+use crate::error::{Origin, Result, StreamsError};
+use crate::state::Unsent;
 
 /// How deserialization and processing errors are handled: the counterpart of Java's exception handlers. Disk,
 /// cluster and schema registry failures are not record errors and always stop the application.
@@ -21,8 +21,7 @@ pub enum Reaction {
     Fail,
     /// Log and skip the record. Its effects before the failure are not rolled back.
     Skip,
-    /// Skip the record and write it unchanged to this dead-letter topic, with headers that describe the error
-    /// (KIP-1034).
+    /// Skip the record and write it unchanged to this dead-letter topic, with error headers (KIP-1034).
     DeadLetter(String),
 }
 
@@ -33,28 +32,10 @@ impl Reaction {
     }
 }
 
-/// A result that a store held back, as far as it is known.
-#[derive(Default)]
-pub(crate) struct Unsent {
-    topic: Option<Arc<str>>,
-    key: Option<Vec<u8>>,
-    value: Option<Vec<u8>>,
-}
-
-impl Unsent {
-    pub(crate) fn new(topic: &Arc<str>, key: &[u8], value: Option<&[u8]>) -> Unsent {
-        Unsent {
-            topic: Some(topic.clone()),
-            key: Some(key.to_vec()),
-            value: value.map(<[u8]>::to_vec),
-        }
-    }
-}
-
 impl Environment {
-    /// Fails, or leaves out a record that cannot be decoded or processed.
+    /// Applies the reaction to a record that cannot be deserialized or processed.
     #[cold]
-    pub(super) fn react(
+    pub(crate) fn react(
         &mut self,
         reaction: &Reaction,
         record: &ConsumerRecord,
@@ -77,7 +58,7 @@ impl Environment {
         Ok(())
     }
 
-    /// The same for work that is not the present record's, so that this and the rest of the work go on.
+    /// Applies the reaction to a deferred result, so that the current record and the remaining work can continue.
     #[inline]
     pub(crate) fn excuse(&mut self, outcome: Result, unsent: impl FnOnce() -> Unsent) -> Result {
         outcome.or_else(|cause| self.react_to_unsent(cause, &unsent()))

@@ -1,4 +1,4 @@
-//! Sources, processors and sinks as one task has them. Here types are forgotten, and found again.
+//! A task's instances of sources, processors and sinks. Their types are erased and recovered here.
 
 use std::any::Any;
 use std::cell::RefCell;
@@ -8,11 +8,10 @@ use std::sync::Arc;
 
 use client::{ConsumerRecord, Decode, Encode, Encoded, Part, Resources, SerdeContext};
 
-use super::Environment;
+use super::{Destination, Partitioner, Plan, Sink, Timestamps};
 use crate::error::{Result, StreamsError};
-use crate::processor::{Child, Context, Inlet, Processor, Punctuation};
+use crate::processor::{Child, Context, Environment, Inlet, Processor, Punctuation};
 use crate::record::{Data, Record, decode, encode};
-use crate::topology::{Destination, Partitioner, Plan, Sink, Timestamps};
 
 /// A processor or a sink of a task.
 pub(crate) struct Instance {
@@ -22,23 +21,23 @@ pub(crate) struct Instance {
     calls: Option<Rc<RefCell<dyn Calls>>>,
 }
 
-/// What a task asks of a processor beside records.
+/// The calls that a task makes on a processor, other than processing a record.
 trait Calls {
     fn punctuate(&mut self, due: Punctuation, environment: &mut Environment) -> Result;
     fn flush(&mut self, environment: &mut Environment) -> Result;
 }
 
 impl Instance {
-    pub(super) fn inlet(&self) -> &dyn Any {
+    pub(crate) fn inlet(&self) -> &dyn Any {
         &*self.inlet
     }
 
-    pub(super) fn punctuate(&self, due: Punctuation, environment: &mut Environment) -> Result {
+    pub(crate) fn punctuate(&self, due: Punctuation, environment: &mut Environment) -> Result {
         let calls = self.calls.as_ref();
         calls.map_or(Ok(()), |calls| calls.borrow_mut().punctuate(due, environment))
     }
 
-    pub(super) fn flush(&self, environment: &mut Environment) -> Result {
+    pub(crate) fn flush(&self, environment: &mut Environment) -> Result {
         let calls = self.calls.as_ref();
         calls.map_or(Ok(()), |calls| calls.borrow_mut().flush(environment))
     }
@@ -102,12 +101,12 @@ impl<K, V, P: Processor<K, V>> Calls for Running<K, V, P> {
     }
 }
 
-/// A source for one partition. It holds the first record decoded, since the time of that decides whose turn it is.
+/// A source for one partition. It holds the next record decoded, because its timestamp decides which input goes next.
 pub(crate) trait Head {
-    /// Takes a record in the place of the one it holds; yields its time.
+    /// Decodes a record, replacing the held one, and returns its timestamp.
     fn decode(&mut self, record: &ConsumerRecord, resources: &Resources) -> Result<i64>;
 
-    /// Has its children process the record that it holds.
+    /// Forwards the held record to the children.
     fn forward(&mut self, environment: &mut Environment) -> Result;
 }
 
@@ -163,7 +162,7 @@ impl<K: Data + Decode, V: Data + Decode> Head for Reading<K, V> {
 }
 
 struct Writing<K, V> {
-    /// That of the last record, where each chooses its own.
+    /// The last record's topic, if topics are chosen per record.
     topic: Arc<str>,
     destination: Destination<K, V>,
     partitioner: Option<Partitioner<K, V>>,
@@ -240,7 +239,7 @@ impl<K: Encode, V: Encode> Inlet<K, V> for Writing<K, V> {
     }
 }
 
-/// Where in `bytes` a key or a value lies now; `None` where it is null.
+/// Returns the range of the key or value in `bytes`; `None` if it is null.
 #[inline]
 fn append(
     part: &impl Encode,

@@ -1,18 +1,18 @@
-//! Records that a task has made and the producer has not taken: processing never waits, and sending may.
+//! Buffers a task's output until the producer takes it, because sending may block and processing must not.
 
 use std::ops::Range;
 use std::sync::Arc;
 
 use client::{HeaderRef, RecordHeaders, RecordView};
 
-/// A topic, and a partition where the key is not to choose it.
+/// A topic, and a partition unless the key chooses it.
 pub(crate) type Address<'a> = (&'a Arc<str>, Option<i32>);
 
 /// Encoded records in order, their bytes in one buffer.
 #[derive(Debug, Default)]
 pub(crate) struct Output {
     /// Sinks encode into it.
-    pub(super) bytes: Vec<u8>,
+    pub(crate) bytes: Vec<u8>,
     topics: Vec<Arc<str>>,
     records: Vec<Written>,
 }
@@ -28,7 +28,7 @@ struct Written {
 }
 
 impl Output {
-    pub(super) fn push(
+    pub(crate) fn push(
         &mut self,
         to: Address<'_>,
         key: Option<&[u8]>,
@@ -46,7 +46,7 @@ impl Output {
 
     /// Takes a record whose key and value are in the buffer already.
     #[inline]
-    pub(super) fn push_encoded(
+    pub(crate) fn push_encoded(
         &mut self,
         (topic, partition): Address<'_>,
         key: Option<Range<usize>>,
@@ -76,17 +76,17 @@ impl Output {
         self.records.len()
     }
 
-    /// The topics of the records, some perhaps twice.
+    /// The topics of the records, possibly with duplicates.
     pub(crate) fn topics(&self) -> &[Arc<str>] {
         &self.topics
     }
 
-    /// About the memory of the records.
+    /// The estimated memory in bytes.
     pub(crate) fn size(&self) -> usize {
         self.bytes.len() + size_of_val(&self.records[..])
     }
 
-    /// The record at a place; `headers` is room for its headers.
+    /// The record at an index; `headers` is a buffer for its headers.
     #[inline]
     pub(crate) fn get<'a: 'b, 'b>(
         &'a self,
@@ -106,7 +106,7 @@ impl Output {
         }
     }
 
-    /// Forgets the records, and keeps the room that a usual turn takes.
+    /// Removes the records, and keeps enough capacity for a typical batch.
     pub(crate) fn clear(&mut self) {
         self.bytes.clear();
         self.bytes.shrink_to(256 << 10);

@@ -1,17 +1,18 @@
 //! What all nodes of a task share: its times, its stores, its schedules and its output.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::sync::Arc;
 
 use client::{Resources, TopicPartition};
 
-use super::{Output, Reaction, TaskId};
-use crate::processor::Clock;
-use crate::record::Origin;
-use crate::state::SharedStore;
-use crate::topology::StoreId;
+use super::Clock;
+use super::output::Output;
+use super::reaction::Reaction;
+use crate::error::Origin;
+use crate::state::{SharedStore, StoreId};
 
-/// What tasks are told.
+/// The settings of all tasks.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct TaskSettings {
     pub(crate) resources: Resources,
@@ -23,7 +24,7 @@ pub(crate) struct TaskSettings {
     pub(crate) partitions: BTreeMap<Arc<str>, i32>,
 }
 
-/// A schedule of a processor.
+/// A punctuation schedule.
 #[derive(Debug)]
 pub(crate) struct Timer {
     pub(crate) node: usize,
@@ -34,8 +35,8 @@ pub(crate) struct Timer {
 }
 
 impl Timer {
-    /// Whether it is due; then the next time is the first of its intervals that ends later.
-    pub(super) fn take_if_due(&mut self, time: i64) -> bool {
+    /// Returns whether it is due, and if so advances it to the first interval that ends after `time`.
+    pub(crate) fn take_if_due(&mut self, time: i64) -> bool {
         if self.clock == Clock::WallClock {
             // A clock that was set back does not make the wait longer than an interval.
             self.due = self.due.map(|due| due.min(time.saturating_add(self.interval)));
@@ -48,7 +49,7 @@ impl Timer {
     }
 }
 
-/// What is handed down with every record.
+/// The task state that is passed along with every record.
 pub(crate) struct Environment {
     pub(crate) id: TaskId,
     pub(crate) settings: Arc<TaskSettings>,
@@ -56,21 +57,21 @@ pub(crate) struct Environment {
     pub(crate) output: Output,
     pub(crate) timers: Vec<Timer>,
     pub(crate) stream_time: i64,
-    /// What stores knew of later times when the task began may be of records that are processed again: the stream time
-    /// that was committed, -1 where none was, and `i64::MAX` where state and offsets were committed together.
+    /// The committed stream time at startup, beyond which stores may reflect records that are reprocessed: -1 if none, and
+    /// `i64::MAX` if state and offsets were committed atomically.
     pub(crate) resumed_at: i64,
     pub(crate) now: i64,
     pub(crate) wants_commit: bool,
-    /// How many records were left out.
+    /// The number of dropped records.
     pub(crate) dropped: u64,
-    /// Those of the inputs.
-    pub(super) partitions: Vec<TopicPartition>,
+    /// The input partitions.
+    pub(crate) partitions: Vec<TopicPartition>,
     /// The input and the offset of the record that is being processed.
-    pub(super) present: Option<(usize, i64)>,
+    pub(crate) present: Option<(usize, i64)>,
 }
 
 impl Environment {
-    pub(super) fn new(
+    pub(crate) fn new(
         id: TaskId,
         stores: BTreeMap<StoreId, SharedStore>,
         settings: Arc<TaskSettings>,
@@ -99,13 +100,28 @@ impl Environment {
         })
     }
 
-    /// Counts a record that is left out, and says so ever more rarely.
+    /// Counts a dropped record, and logs at powers of two.
     #[cold]
     pub(crate) fn drop_record(&mut self, why: &'static str) {
         self.dropped += 1;
         if self.dropped.is_power_of_two() {
             tracing::warn!(task = %self.id, so_far = self.dropped, "dropped a record: {why}");
         }
+    }
+}
+
+/// The id of a task, displayed as `SUBTOPOLOGY_PARTITION` as in Java.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct TaskId {
+    /// The subtopology's index, from 0.
+    pub subtopology: usize,
+    /// The partition of the task's input topics and changelogs.
+    pub partition: i32,
+}
+
+impl fmt::Display for TaskId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}_{}", self.subtopology, self.partition)
     }
 }
 

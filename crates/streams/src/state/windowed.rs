@@ -1,15 +1,11 @@
-//! Windows, and keys that have one, with the bytes that Java's `WindowedSerdes` give them.
+//! Windows and windowed keys, serialized as by Java's `WindowedSerdes`.
 
 use std::fmt;
-use std::sync::Arc;
 use std::time::Duration;
 
 use client::{Decode, Encode, Encoded, SerdeContext, SerdeError};
 
-use super::millis;
-use crate::dsl::KeyPartitioner;
-use crate::state::number;
-use crate::topology::{Sink, Topic};
+use super::number;
 
 /// A time interval, in milliseconds since the Unix epoch.
 pub trait Window: Copy + 'static {
@@ -18,7 +14,7 @@ pub trait Window: Copy + 'static {
     /// Returns the end time. Whether it is inclusive depends on the window type.
     fn end(&self) -> i64;
 
-    /// How many bytes it has behind a key.
+    /// Its serialized size after the key.
     #[doc(hidden)]
     const BYTES: usize;
 
@@ -88,7 +84,7 @@ impl Window for SessionWindow {
 ///
 /// It is serialized as the key, followed by the start of a [`TimeWindow`], or the end and start of a
 /// [`SessionWindow`], in 8 bytes each. The end of a time window is not serialized: it is read as `i64::MAX`
-/// unless the resources include a [`WindowSize`]. Aggregation results and [`Sink::windowed`] partition by the
+/// unless the resources include a [`WindowSize`]. Aggregation results and [`Sink::windowed`](crate::Sink::windowed) partition by the
 /// inner key, so all windows of a key share a partition.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Windowed<K, W = TimeWindow> {
@@ -152,46 +148,7 @@ impl<K: Decode, W: Window> Decode for Windowed<K, W> {
     }
 }
 
-/// Partitions keys with a window of so many bytes as `inner` does those without, or as a producer does.
-pub(super) fn partition_without_window(window_bytes: usize, inner: Option<KeyPartitioner>) -> KeyPartitioner {
-    Arc::new(move |bytes, partitions| {
-        let key = &bytes[..bytes.len().saturating_sub(window_bytes)];
-        match &inner {
-            Some(choose) => choose(key, partitions),
-            None => client::partition_for_key(key, partitions),
-        }
-    })
-}
-
-impl<K: 'static, W: Window, V: 'static> Sink<Windowed<K, W>, V> {
-    /// Writes to one topic, partitioned by the inner key without its window.
-    pub fn windowed(topic: impl Into<Topic>) -> Sink<Windowed<K, W>, V> {
-        let choose = partition_without_window(W::BYTES, None);
-        Sink::topic(topic).with_partitioner(move |_, _, key, partitions| Some(choose(key?, partitions)))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use crate::{SessionWindows, StreamsBuilder, TimeWindows};
-
-    #[test]
-    fn results_lie_in_the_partition_of_their_key_whatever_the_window() {
-        let (builder, size) = (StreamsBuilder::new(), std::time::Duration::from_secs(1));
-        let grouped = builder.stream::<String, String>("in").group_by_key();
-        let of_times = grouped.windowed_by(TimeWindows::tumbling(size)).count("times");
-        let of_sessions = grouped
-            .windowed_by(SessionWindows::with_gap(size))
-            .count("sessions");
-        for (choose, bytes) in [
-            (of_times.to_stream().partitioner, 8),
-            (of_sessions.to_stream().partitioner, 16),
-        ] {
-            let key = [&b"key"[..], &vec![7; bytes]].concat();
-            assert_eq!(
-                choose.unwrap()(&key, 1000),
-                client::partition_for_key(b"key", 1000)
-            );
-        }
-    }
+/// Converts to milliseconds, saturating.
+pub(crate) fn millis(duration: Duration) -> i64 {
+    i64::try_from(duration.as_millis()).unwrap_or(i64::MAX)
 }
