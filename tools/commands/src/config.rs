@@ -15,9 +15,9 @@ use gracchus_terminal::failure::Exit;
 use gracchus_terminal::runtime::with_runtime;
 use gracchus_terminal::{exit, output};
 
-use super::server::{file_or_environment, source_name};
 use super::settings;
 use crate::connect::key_value;
+use crate::node_config::{can_mend, file_or_environment, source_name};
 
 #[derive(Debug, Subcommand)]
 pub enum ConfigCommand {
@@ -115,11 +115,6 @@ fn report(path: Option<&Path>, given: &Given, review: &Review) -> String {
         not_formatted(path, config).into_iter().for_each(say);
     }
     report
-}
-
-/// Whether `--fix` would change anything.
-pub(super) fn can_mend(file: &Path, given: &Given) -> bool {
-    read_file(file).is_ok_and(|content| given.mend(&content).content != content)
 }
 
 /// What is still to be done to the directories before a node starts from them.

@@ -6,9 +6,10 @@ use std::time::Duration;
 use clap::Args;
 use client::{Client, ClientConfig, SettingTarget, apply_settings};
 use gracchus_terminal::failure;
+use gracchus_terminal::output::Format;
 
 use super::client_keys;
-use super::cluster::servers_here;
+use crate::local_cluster::servers_here;
 
 /// How long a tool tries to connect.
 pub const PATIENCE: Duration = Duration::from_secs(3);
@@ -110,6 +111,16 @@ pub fn key_value(text: &str) -> Result<(String, String), String> {
         Some((key, value)) if !key.trim().is_empty() => Ok((key.trim().to_owned(), value.to_owned())),
         _ => Err("expected KEY=VALUE".to_owned()),
     }
+}
+
+/// The flags of every command that queries a cluster.
+#[derive(Debug, Args)]
+pub struct ClusterArgs {
+    #[command(flatten)]
+    pub connect: Connect,
+    /// Output format
+    #[arg(short, long, value_enum, default_value_t)]
+    pub output: Format,
 }
 
 #[cfg(test)]

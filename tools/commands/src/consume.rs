@@ -1,7 +1,7 @@
 //! `gracchus consume`: read records, alone or in a group.
 
 use std::collections::BTreeMap;
-use std::io::{self, IsTerminal as _, Write as _};
+use std::io::{self, IsTerminal as _};
 use std::time::Duration;
 
 use clap::Args;
@@ -17,17 +17,13 @@ use model::{TopicPartition, counted};
 use tokio::time::Instant;
 use views::partitions::{offset, offsets};
 
+use crate::connect::ClusterArgs;
+pub use crate::consume_output::{Ended, Limits, Tally};
+use crate::consume_output::{Printed, print};
 use crate::consume_shared::{self, Repeats, Sharing};
 use crate::filter_report::Seen;
 use crate::record_filter::FilterArgs;
 use crate::record_format::{self, Template};
-use crate::topic::ClusterArgs;
-
-/// The longest a poll waits, so that limits of time are noticed.
-const POLL: Duration = Duration::from_millis(500);
-
-/// How long a write that a signal met half-way may still take.
-const LAST_WRITE: Duration = Duration::from_millis(500);
 
 #[derive(Debug, Args)]
 pub struct ConsumeArgs {
@@ -558,52 +554,6 @@ async fn keep_stable(
     Ok(moved)
 }
 
-/// When to stop reading.
-#[derive(Clone, Debug, Default)]
-pub struct Limits {
-    /// After so many records.
-    pub max: Option<u64>,
-    /// When none came for so long.
-    pub idle: Option<Duration>,
-    /// When every partition has been read up to here.
-    pub ends: Option<BTreeMap<TopicPartition, i64>>,
-}
-
-impl Limits {
-    pub(super) fn is_reached(&self, records: u64) -> bool {
-        self.max.is_some_and(|max| records >= max)
-    }
-
-    /// For how long the next poll may wait, when the last records came at `last`.
-    pub(super) fn patience(&self, last: Instant) -> Duration {
-        let left = self.idle.map(|idle| idle.saturating_sub(last.elapsed()));
-        left.unwrap_or(POLL).min(POLL)
-    }
-
-    pub(super) fn is_idle(&self, last: Instant) -> bool {
-        self.idle.is_some_and(|idle| last.elapsed() >= idle)
-    }
-}
-
-/// Why reading ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Ended {
-    /// As many records as were wanted, or all there were.
-    Done,
-    /// None came for as long as was allowed.
-    Idle,
-    /// A signal, with the exit code it stands for.
-    Stopped(u8),
-}
-
-/// What reading came to.
-#[derive(Debug)]
-pub struct Tally {
-    /// Those that were written.
-    pub records: u64,
-    pub ended: Ended,
-}
-
 /// Reads and writes records until a limit or a signal. Records fetched but not written stay unread: the consumer is put
 /// back before them, so that what it commits is what was written. `write` says whether a record counts.
 pub async fn read(
@@ -670,36 +620,6 @@ async fn read_to_limit(
         }
         last = Instant::now();
     }
-}
-
-/// What became of a text, with the signal that came meanwhile.
-pub(super) enum Printed {
-    Whole(Option<Ended>),
-    /// Nobody took it in time after a signal.
-    Untaken(Ended),
-}
-
-/// Writes to the standard output on a thread of its own, and leaves the buffer empty: a reader that takes its time, as
-/// `less` does, keeps neither heartbeats from the group nor a signal from being heard.
-pub(super) async fn print(out: &mut Vec<u8>, stop: &mut StopSignals) -> anyhow::Result<Printed> {
-    let mut text = std::mem::take(out);
-    let mut printing = tokio::task::spawn_blocking(move || {
-        let mut stdout = io::stdout().lock();
-        stdout.write_all(&text)?;
-        stdout.flush()?;
-        text.clear();
-        io::Result::Ok(text)
-    });
-    let (emptied, stopped) = tokio::select! {
-        emptied = &mut printing => (emptied, None),
-        // The reader may have it already: it counts as unwritten only if nobody takes it.
-        code = stop.stopped() => match tokio::time::timeout(LAST_WRITE, printing).await {
-            Ok(emptied) => (emptied, Some(Ended::Stopped(code))),
-            Err(_) => return Ok(Printed::Untaken(Ended::Stopped(code))),
-        }
-    };
-    *out = emptied??;
-    Ok(Printed::Whole(stopped))
 }
 
 fn put_back(consumer: &mut Consumer, unread: &[ConsumerRecord]) -> anyhow::Result<()> {

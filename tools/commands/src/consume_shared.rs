@@ -8,7 +8,7 @@ use gracchus_terminal::signals::{GRACE, StopSignals};
 use model::TopicPartition;
 use tokio::time::{Instant, timeout};
 
-use crate::consume::{Ended, Limits, Printed, Tally, print};
+use crate::consume_output::{Ended, Limits, Printed, Tally, print};
 
 /// What to read, and what becomes of it.
 pub struct Sharing<'a> {

@@ -8,7 +8,6 @@ use std::net::SocketAddr;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
 use broker::config::{Given, NodeConfig, Origin, SecurityProtocol};
@@ -17,11 +16,13 @@ use broker::{BindError, Broker};
 use clap::Args;
 use gracchus_terminal::failure::Usage;
 use gracchus_terminal::output::joined;
-use storage::{Disk, MetaProperties, RealDisk};
+use storage::{Disk, RealDisk};
 
 use super::seed::{Existing, Seed};
-use super::server::{described, ended, log_to_stdout, log_what_does_nothing, variables};
+use super::server::{ended, log_to_stdout};
 use super::web::{Beside, Ports};
+pub use crate::clock::now_ms;
+use crate::node_config::{COPIES, described, identity, log_what_does_nothing, variables};
 
 const HOST: &str = "localhost";
 const PORT: u16 = 9092;
@@ -35,17 +36,6 @@ const DECIDED: [&str; 4] = [
     VOTERS,
     "controller.quorum.bootstrap.servers",
     "zookeeper.connect",
-];
-
-/// Copies, and how many of them must be there: one node holds one.
-pub(super) const COPIES: [&str; 7] = [
-    "default.replication.factor",
-    "min.insync.replicas",
-    "offsets.topic.replication.factor",
-    "transaction.state.log.replication.factor",
-    "transaction.state.log.min.isr",
-    "share.coordinator.state.topic.replication.factor",
-    "share.coordinator.state.topic.min.isr",
 ];
 
 /// What a format that was cut short leaves: a folder with nothing else counts as empty.
@@ -523,11 +513,6 @@ fn add_controller(given: &mut Given) {
     }
 }
 
-/// Whose a folder is, where it is formatted.
-pub(super) fn identity(folder: &Path) -> Option<MetaProperties> {
-    MetaProperties::parse(&std::fs::read(folder.join("meta.properties")).ok()?).ok()
-}
-
 /// Formats the folders that are not formatted yet; whether the node is new. What belongs to somebody else is left alone.
 fn format_if_empty(config: &NodeConfig, given: &Given) -> anyhow::Result<bool> {
     let is_formatted = |folder: &&PathBuf| folder.join("meta.properties").exists();
@@ -590,12 +575,6 @@ fn check_empty(folder: &Path) -> anyhow::Result<()> {
         }
     }
     Ok(())
-}
-
-/// The time in milliseconds since 1970.
-pub fn now_ms() -> i64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
 #[cfg(test)]

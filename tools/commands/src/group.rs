@@ -16,8 +16,8 @@ use views::groups::share::Keeping;
 use views::groups::{self, find, streams};
 use views::{Group, GroupPartition};
 
+use crate::connect::ClusterArgs;
 use crate::reset;
-use crate::topic::ClusterArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {

@@ -6,8 +6,8 @@ use anyhow::{Context as _, bail, ensure};
 use serde::Serializer as _;
 use text::csv::Rows;
 
-use super::input_lines::{NumberedLines, Source, explained, line_bytes_max};
 use super::moves::plan::repeated;
+use crate::input_source::{NumberedLines, Source, explained, line_bytes_max};
 
 /// Reads the value of `--csv-separator`.
 pub(super) fn separator(text: &str) -> Result<u8, &'static str> {

@@ -2,45 +2,16 @@
 
 use std::io::{self, BufReader, Cursor, Read};
 
-use clap::ValueEnum;
 use text::{Decoder, LineEnds, Lines};
 use tokio::sync::mpsc;
 
 use super::{input_csv, input_sample};
+pub use crate::input_source::Numbered;
+use crate::input_source::{Input, NumberedLines, Source, explained, line_bytes_max};
 
 /// How far the reading thread may be ahead of the producer.
 const AHEAD_LINES_MAX: usize = 10_000;
 const AHEAD_BYTES_MAX: usize = 16 << 20;
-
-/// A line without its end, after its number from 1.
-pub type Numbered = anyhow::Result<(u64, Vec<u8>)>;
-pub(crate) type NumberedLines<'a> = Box<dyn Iterator<Item = Numbered> + 'a>;
-
-/// What a line of the input is.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(super) enum Input {
-    /// A value, or a key and a value with --key-separator
-    #[default]
-    Text,
-    /// A record as printed by `gracchus consume -o json`, with key, headers, timestamp and partition
-    Json,
-    /// A CSV row, after a header row; the value is a JSON object with a string for each column
-    Csv,
-    /// Like text, but without decoding or warnings: only LF and CRLF end a line, and every line is a record
-    Raw,
-}
-
-/// How `gracchus produce` reads its input.
-#[derive(Clone, Debug)]
-pub(super) struct Source {
-    pub(super) input: Input,
-    pub(super) max_request_size: usize,
-    pub(super) key_separator: Option<String>,
-    pub(super) csv_separator: Option<u8>,
-    pub(super) null: Option<String>,
-    pub(super) has_csv_name: bool,
-    pub(super) is_terminal: bool,
-}
 
 impl Source {
     /// The lines that are records. Blocks until the input begins. Stop at the first error.
@@ -103,21 +74,6 @@ impl Source {
             ),
             Some(None) => None,
         }
-    }
-}
-
-/// A line may be longer than its record: JSON takes up to six bytes for one. Below this limit the producer decides.
-pub(super) fn line_bytes_max(max_request_size: usize) -> usize {
-    max_request_size.max(1 << 20).saturating_mul(8)
-}
-
-/// Adds the setting behind the limit to an error that is about it.
-pub(super) fn explained(error: text::Error, max_request_size: usize) -> anyhow::Error {
-    match error {
-        text::Error::LineTooLong { .. } => {
-            anyhow::anyhow!("{error}; a record must fit in max.request.size ({max_request_size} bytes)")
-        }
-        error => error.into(),
     }
 }
 

@@ -13,8 +13,7 @@ use gracchus_terminal::signals::{StopSignals, until_signal};
 use mirror::{Mirror, MirrorError, Names, Notice, NoticeKind, Progress, Selection, Until, Verified};
 use serde_json::{Value, json};
 
-use super::topic::ClusterArgs;
-use crate::connect::{Connect, key_value};
+use crate::connect::{ClusterArgs, Connect, key_value};
 
 /// How often a person is told how far it is.
 const TELL_EVERY: Duration = Duration::from_secs(5);

@@ -14,8 +14,8 @@ use gracchus_terminal::signals::{GRACE, StopSignals};
 use model::{TopicPartition, counted};
 use serde_json::{Value, json};
 
+use crate::connect::ClusterArgs;
 use crate::produce::{make_transactional, producer_config, topic_to_write};
-use crate::topic::ClusterArgs;
 use crate::workload::latencies::Latencies;
 use crate::workload::payload::Payload;
 use crate::workload::producing::{Load, Observer, TRANSACTION_DURATION, produce};

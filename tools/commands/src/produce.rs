@@ -25,13 +25,14 @@ use tokio::sync::mpsc;
 use tokio::time::timeout;
 use wire::records::RecordHeader;
 
-use crate::connect::{PATIENCE, key_value};
+use crate::connect::{ClusterArgs, PATIENCE, key_value};
 use crate::input_csv;
-use crate::input_lines::{Input, Numbered, Source, read_ahead};
+use crate::input_lines::read_ahead;
+use crate::input_source::{Input, Numbered, Source};
 use crate::produce_transaction::{self, Fate};
 use crate::progress::{Origin, OtherInput, Progress, ProgressFile, Way, fingerprint};
 use crate::record_input::{Line, LineFormat};
-use crate::topic::{self, ClusterArgs};
+use crate::topic;
 
 /// Records on their way of which the answer is awaited.
 const WINDOW: usize = 10_000;

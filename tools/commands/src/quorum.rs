@@ -7,9 +7,8 @@ use gracchus_terminal::output;
 use serde_json::json;
 use views::{Quorum, QuorumReplica};
 
-use super::dev::now_ms;
-use super::topic::ClusterArgs;
-
+use crate::clock::now_ms;
+use crate::connect::ClusterArgs;
 pub use voters::let_change;
 
 #[derive(Debug, Subcommand)]

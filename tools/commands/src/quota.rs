@@ -6,7 +6,7 @@ use gracchus_terminal::output;
 use serde_json::json;
 use views::Quota;
 
-use super::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum QuotaCommand {

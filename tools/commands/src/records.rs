@@ -10,8 +10,8 @@ use model::ErrorCode;
 use serde_json::json;
 
 use super::confirm;
-use super::partition::Chosen;
-use super::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
+use crate::selection::Chosen;
 
 #[derive(Debug, Subcommand)]
 pub enum RecordsCommand {

@@ -9,8 +9,8 @@ use gracchus_terminal::output;
 use model::BrokerId;
 use storage::{Disk, RealDisk};
 
-use super::dev::now_ms;
-use super::server::node_config;
+use crate::clock::now_ms;
+use crate::node_config::node_config;
 
 /// Topics or partitions that are named in one line.
 const NAMED: usize = 20;

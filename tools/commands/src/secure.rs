@@ -11,9 +11,8 @@ use gracchus_terminal::output;
 use storage::Disk;
 
 use super::config::replace;
-use super::dev::now_ms;
-use super::server::given;
-use super::storage::not_formatted;
+use crate::clock::now_ms;
+use crate::node_config::{given, not_formatted};
 
 /// What the flags come to. The folder is named by its whole path: a node may be started anywhere.
 pub(super) fn securing(file: &Path, folder: Option<PathBuf>, hosts: Vec<String>) -> anyhow::Result<Securing> {

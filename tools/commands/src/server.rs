@@ -1,14 +1,13 @@
 //! `gracchus server`: run a node from a server.properties file, or from the environment.
 
-use std::ffi::OsString;
 use std::io::IsTerminal as _;
 use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 
-use broker::config::{Given, NodeConfig, Opening, Origin, Review, UnknownKey};
+use broker::config::Opening;
 use broker::{Exit, StartError};
 use clap::Args;
-use gracchus_terminal::failure::{self, Usage};
+use gracchus_terminal::failure;
 use gracchus_terminal::log_fields::TextFields;
 use gracchus_terminal::log_levels::{Printer, env_filter, log_filter};
 use gracchus_terminal::log_line::OneLine;
@@ -20,6 +19,7 @@ use tracing_subscriber::{fmt, reload};
 use super::setup::SetupArgs;
 use super::web::{Beside, Ports};
 use crate::connect::key_value;
+use crate::node_config::{file_or_environment, node_of};
 
 #[derive(Debug, Args)]
 pub struct ServerArgs {
@@ -76,93 +76,6 @@ pub fn run(args: &ServerArgs) -> anyhow::Result<()> {
     failure.map_or(Ok(()), Err)
 }
 
-/// What a node is told: by the command line before the environment (`KAFKA_` names, as the apache/kafka image has them)
-/// before the file.
-pub(crate) fn given(file: &Path, overrides: &[(String, String)]) -> anyhow::Result<Given> {
-    let mut given = Given::in_file(file)?;
-    given.add_variables(variables());
-    given.add_overrides(overrides.iter().cloned());
-    Ok(given)
-}
-
-/// The same, or without a file what the container images make of the environment.
-pub(super) fn file_or_environment(
-    file: Option<&Path>,
-    overrides: &[(String, String)],
-) -> anyhow::Result<Given> {
-    match file {
-        Some(file) => given(file, overrides),
-        None => Ok(Given::in_container(variables(), overrides)?),
-    }
-}
-
-/// What messages call the source of a configuration.
-pub(super) fn source_name(file: Option<&Path>) -> String {
-    file.map_or_else(|| "the environment".to_owned(), |file| file.display().to_string())
-}
-
-/// A value that is not UTF-8 is read as ISO 8859-1, as Kafka would: dropping it might drop a security setting.
-pub(super) fn variables() -> impl Iterator<Item = (String, String)> {
-    let latin1 = |value: OsString| value.into_encoded_bytes().into_iter().map(char::from).collect();
-    std::env::vars_os().filter_map(move |(key, value)| {
-        Some((
-            key.into_string().ok()?,
-            value.into_string().unwrap_or_else(latin1),
-        ))
-    })
-}
-
-/// As [`node_config`] for a tool that does not start the node, and so needs none of its credentials.
-pub(super) fn storage_config(path: &Path) -> anyhow::Result<NodeConfig> {
-    let given = given(path, &[])?;
-    node_of(Some(path), &given).or_else(|error| given.node_for_storage().ok_or(error))
-}
-
-/// The node that a file describes, with the environment and the command line; settings that do nothing are logged.
-pub(crate) fn node_config(path: &Path, overrides: &[(String, String)]) -> anyhow::Result<NodeConfig> {
-    node_of(Some(path), &given(path, overrides)?)
-}
-
-/// The node that settings describe, or each mistake in them behind its place.
-pub(super) fn described(given: &Given) -> Result<NodeConfig, Usage> {
-    given.review().config.map_err(|mistakes| {
-        let lines: Vec<_> = mistakes.iter().map(|mistake| given.located(mistake)).collect();
-        Usage(lines.join("\n  "))
-    })
-}
-
-fn node_of(path: Option<&Path>, given: &Given) -> anyhow::Result<NodeConfig> {
-    // Without a file a format may follow, which must not happen for a node that cannot start.
-    let review = if path.is_some() {
-        given.review()
-    } else {
-        given.review().with_stores()
-    };
-    log_what_does_nothing(&review);
-    let config = review.config.map_err(|mistakes| {
-        let file = source_name(path);
-        let mut text = format!("{file} is not a valid configuration:");
-        for mistake in mistakes.iter() {
-            text += &format!("\n  {}", given.located(mistake));
-        }
-        if path.is_some_and(|path| super::config::can_mend(path, given)) {
-            text += &format!("\n  hint: `gracchus config check --fix {file}` corrects some errors");
-        }
-        Usage(text)
-    })?;
-    let has_groups = config
-        .log_dirs
-        .iter()
-        .any(|dir| dir.join("__consumer_offsets-0").exists());
-    for lonely in &review.lonely {
-        // It says how many copies the topic of the groups is made with, and nothing of one that is there.
-        if !(has_groups && lonely.name == "offsets.topic.replication.factor") {
-            tracing::warn!("{lonely}");
-        }
-    }
-    Ok(config)
-}
-
 /// Names in one line where the node is open; a warning where that is so to other machines.
 fn log_what_is_open(file: Option<&Path>, openings: &[Opening]) {
     let all: Vec<_> = openings.iter().map(|opening| opening.what.as_str()).collect();
@@ -176,34 +89,6 @@ fn log_what_is_open(file: Option<&Path>, openings: &[Opening]) {
         tracing::warn!("unsecured: {line}");
     } else if !openings.is_empty() {
         tracing::info!("unsecured (loopback only): {line}");
-    }
-}
-
-/// Names the settings that do nothing: each that nobody knows, and in one line those that this version does not act on.
-pub(super) fn log_what_does_nothing(review: &Review) {
-    // Other programs have variables that begin with KAFKA_ too.
-    let is_foreign =
-        |key: &&UnknownKey| key.hint.is_none() && matches!(key.origin, Some(Origin::Variable(_)));
-    let (foreign, unknown): (Vec<_>, Vec<_>) = review.unknown.iter().partition(is_foreign);
-    for key in unknown {
-        tracing::warn!("{key}");
-    }
-    let foreign: Vec<_> = foreign.iter().filter_map(|key| key.origin.as_ref()).collect();
-    if !foreign.is_empty() {
-        let names: Vec<_> = foreign.iter().map(ToString::to_string).collect();
-        tracing::warn!(
-            "ignoring environment variables that match no configuration key: {}",
-            names.join(", ")
-        );
-    }
-    for doubtful in &review.doubtful {
-        tracing::warn!("{doubtful}");
-    }
-    if !review.idle.is_empty() {
-        tracing::warn!(
-            "configuration keys with no effect in this version: {}",
-            review.idle.join(", ")
-        );
     }
 }
 

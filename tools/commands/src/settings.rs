@@ -10,7 +10,7 @@ use model::config::{
 use serde_json::{Value, json};
 use views::settings::{entries, key, view};
 
-use super::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 /// Whose settings.
 #[derive(Clone, Debug, Args)]

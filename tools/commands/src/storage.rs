@@ -5,17 +5,17 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use broker::Repairs;
-use broker::format::{FormatError, FormatOptions, IfFormatted, InitialControllers, format, new_id};
+use broker::format::{FormatOptions, IfFormatted, InitialControllers, format, new_id};
 use clap::{Args, Subcommand};
 use gracchus_terminal::exit::LEFT_TO_SEE_TO;
-use gracchus_terminal::failure::{Exit, Usage};
+use gracchus_terminal::failure::Exit;
 use gracchus_terminal::output;
 use model::counted;
 use security::Secret;
 use storage::{Disk, MetaProperties, RealDisk, Shutdown, has_journal, is_left_in_order};
 
-use super::dev::now_ms;
-use super::server::{node_config, storage_config};
+use crate::clock::now_ms;
+use crate::node_config::{node_config, not_formatted, storage_config};
 
 #[derive(Debug, Subcommand)]
 pub enum StorageCommand {
@@ -136,17 +136,6 @@ fn run_format(args: FormatArgs) -> anyhow::Result<()> {
     }
     let formatted = format(&disk, &config, &options, now_ms()).map_err(not_formatted)?;
     output::line(&formatted.to_string())
-}
-
-/// Why nothing was formatted, with the exit code of a wrong command where it was one.
-pub(super) fn not_formatted(error: FormatError) -> anyhow::Error {
-    match error {
-        FormatError::ClusterId
-        | FormatError::Voters(_)
-        | FormatError::Feature(_)
-        | FormatError::Option(_) => Usage(error.to_string()).into(),
-        error => anyhow::Error::from(error),
-    }
 }
 
 /// Starts the node behind its listeners, which replays the journals, and stops it in order.

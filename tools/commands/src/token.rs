@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 
 use super::acl::principal;
 use super::group::say_not_executed;
-use super::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum TokenCommand {

@@ -13,7 +13,8 @@ use views::{Partition, Topic};
 
 use super::confirm;
 use super::settings::{change, refuse_unknown, topic_hint};
-use crate::connect::{Connect, key_value};
+pub use crate::connect::ClusterArgs;
+use crate::connect::key_value;
 
 #[derive(Debug, Subcommand)]
 pub enum TopicCommand {
@@ -104,16 +105,6 @@ pub struct DeleteArgs {
     yes: bool,
     #[command(flatten)]
     cluster: ClusterArgs,
-}
-
-/// What every tool takes that asks a cluster something.
-#[derive(Debug, Args)]
-pub struct ClusterArgs {
-    #[command(flatten)]
-    pub connect: Connect,
-    /// Output format
-    #[arg(short, long, value_enum, default_value_t)]
-    pub output: Format,
 }
 
 pub async fn run(command: TopicCommand) -> anyhow::Result<()> {

@@ -8,8 +8,8 @@ use serde_json::json;
 use views::Transaction;
 use views::transactions::{self, searched, view};
 
-use super::dev::now_ms;
-use super::topic::ClusterArgs;
+use crate::clock::now_ms;
+use crate::connect::ClusterArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum TransactionCommand {

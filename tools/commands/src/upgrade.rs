@@ -12,7 +12,7 @@ use metadata::image::{
 };
 use serde_json::{Value, json};
 
-use super::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum UpgradeCommand {

@@ -17,7 +17,7 @@ use views::Credential;
 use views::access::{credentials, credentials_of, users};
 
 use super::group::say_not_executed;
-use super::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 /// A file that is longer is not meant as a password.
 const PASSWORD_BYTES_MAX: usize = 4096;

@@ -9,7 +9,7 @@ use model::acl::{EVERYBODY, Host, Operation, Permission, Rule};
 use serde_json::json;
 
 use super::{Resources, check_operation, holding_for, operation, principal};
-use crate::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 #[derive(Debug, Args)]
 pub struct CheckArgs {

@@ -15,7 +15,7 @@ use views::Acl;
 use views::access::word;
 
 use super::group::say_not_executed;
-use super::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum AclCommand {

@@ -15,7 +15,7 @@ use serde_json::json;
 use super::look::Look;
 use super::watch::{Left, Watch};
 use super::{blocked_lines, print_plan};
-use crate::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 /// For how long the broker that is asked may not have heard of the request yet.
 const HEARD_WITHIN: Duration = Duration::from_secs(15);

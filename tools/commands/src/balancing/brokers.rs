@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use super::drain::{self, DrainArgs};
 use super::look::Look;
 use super::named;
-use crate::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 #[derive(Debug, Subcommand)]
 pub enum BrokerCommand {

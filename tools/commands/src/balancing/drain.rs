@@ -13,8 +13,8 @@ use serde_json::json;
 use super::look::{Look, is_copied};
 use super::watch::{Left, Watch};
 use super::{blocked_json, blocked_lines, print_plan};
+use crate::connect::ClusterArgs;
 use crate::moves::throttles;
-use crate::topic::ClusterArgs;
 
 /// After so many looks in a row at which nothing could move, waiting is left to the cluster.
 const STUCK_LOOKS: usize = 5;

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::health::PAUSE;
-use crate::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 /// Partitions that are named in one line for people; JSON has a thousand.
 const NAMED: usize = 10;

@@ -12,7 +12,7 @@ use model::counted;
 use serde_json::json;
 use views::Health;
 
-use crate::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 /// The pause between two looks.
 pub(super) const PAUSE: Duration = Duration::from_secs(1);

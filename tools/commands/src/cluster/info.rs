@@ -6,7 +6,7 @@ use gracchus_terminal::output::{self, Format};
 use gracchus_terminal::signals::StopSignals;
 use serde_json::json;
 
-use crate::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 #[derive(Debug, Args)]
 pub struct InfoArgs {

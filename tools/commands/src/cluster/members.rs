@@ -14,11 +14,11 @@ use gracchus_terminal::runtime::with_runtime;
 use model::ErrorCode;
 
 use super::FolderArg;
-use super::folder::{self, DISKS_MAX, Newcomer};
-use super::node::{self, Node};
-use super::up::server;
 use crate::balancing::brokers::{self, BrokerCommand};
 use crate::connect::Connect;
+use crate::local_cluster::folder::{self, DISKS_MAX, Newcomer};
+use crate::local_cluster::node::{self, Node};
+use crate::local_cluster::server;
 
 /// For how long a new node is waited for.
 const PATIENCE: Duration = Duration::from_secs(120);

@@ -1,11 +1,9 @@
 //! `gracchus cluster`: what a cluster is, whether it is well, and one on this machine to try things out with.
 
 mod can_restart;
-mod folder;
 mod health;
 mod info;
 mod members;
-mod node;
 mod up;
 
 use std::path::PathBuf;
@@ -14,9 +12,7 @@ use clap::{Args, Subcommand};
 use gracchus_terminal::runtime::with_runtime;
 
 use crate::balancing::balance;
-
-/// Where a cluster on this machine lies unless said otherwise.
-const FOLDER: &str = "./gracchus-cluster";
+use crate::local_cluster::{FOLDER, folder, node};
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
@@ -95,13 +91,4 @@ pub fn run(command: ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::Add(args) => members::add(&args),
         ClusterCommand::Remove(args) => members::remove(&args),
     }
-}
-
-/// The addresses of the cluster in the current folder, while it runs.
-pub(crate) fn servers_here() -> Option<String> {
-    let nodes = folder::nodes(std::path::Path::new(FOLDER)).ok()?;
-    nodes.iter().find_map(node::Node::running)?;
-    let configs = folder::configs(&nodes).ok()?;
-    let servers: Vec<String> = configs.iter().filter_map(up::server).collect();
-    Some(servers.join(",")).filter(|servers| !servers.is_empty())
 }

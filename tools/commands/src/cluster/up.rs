@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus};
 use std::time::Duration;
 
-use broker::config::{Endpoint, NodeConfig};
+use broker::config::NodeConfig;
 use clap::Args;
 use client::{Client, ClientConfig};
 use gracchus_terminal::failure::Usage;
@@ -19,9 +19,9 @@ use model::counted;
 use rustix::process::{Pid, Signal};
 use tokio::time::sleep;
 
-use super::FOLDER;
-use super::folder::{self, DISKS_MAX, NODES_MAX};
-use super::node::Node;
+use crate::local_cluster::folder::{self, DISKS_MAX, NODES_MAX};
+use crate::local_cluster::node::Node;
+use crate::local_cluster::{FOLDER, server};
 
 const NODES: u16 = 3;
 const PORT: u16 = 9092;
@@ -195,15 +195,6 @@ fn lock(folder: &Path) -> anyhow::Result<File> {
         }
         Err(TryLockError::Error(error)) => Err(error.into()),
     }
-}
-
-/// Where clients reach a broker.
-pub(super) fn server(config: &NodeConfig) -> Option<String> {
-    let Endpoint { host, port, .. } = config.advertised.first()?;
-    Some(match host.contains(':') {
-        true => format!("[{host}]:{port}"),
-        false => format!("{host}:{port}"),
-    })
 }
 
 /// Waits until so many brokers serve.

@@ -24,7 +24,7 @@ use views::ids;
 use views::moves::{Disks, Moves, Moving, look, serving};
 use views::partitions::{described, topics_of};
 
-use super::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 use places::{disks_of, send_to_dirs};
 use plan::{Assignment, Plan};
 use wish::Wish;

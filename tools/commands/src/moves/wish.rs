@@ -16,7 +16,7 @@ use super::places::disks_of;
 use super::placing::{Placing, Racks};
 use super::plan::{Assignment, Plan, repeated};
 use crate::files::{Shape, plan_bytes_max};
-use crate::partition::{Selected, selected};
+use crate::selection::{Selected, selected};
 
 #[derive(Debug, Args)]
 #[command(group = ArgGroup::new("which").required(true).args(["partitions", "all", "plan"]))]

@@ -9,7 +9,7 @@ use gracchus_terminal::output;
 use model::ErrorCode;
 use serde_json::json;
 
-use crate::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
 
 /// The pause between two looks at the quorum.
 const LOOK_EVERY: Duration = Duration::from_millis(500);

@@ -9,8 +9,8 @@ use storage::{Disk, RealDisk};
 
 use super::mounts::Machine;
 use super::{SetupArgs, check_none_was_used};
-use crate::dev::{identity, now_ms};
-use crate::storage::not_formatted;
+use crate::clock::now_ms;
+use crate::node_config::{identity, not_formatted};
 
 impl SetupArgs {
     /// Whether the node writes a file of its own.

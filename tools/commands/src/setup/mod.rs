@@ -23,9 +23,8 @@ use gracchus_terminal::runtime::with_runtime;
 use storage::{Disk, RealDisk};
 
 use super::config::replace;
-use super::dev::{identity, now_ms};
-use super::server::{described, variables};
-use super::storage::not_formatted;
+use crate::clock::now_ms;
+use crate::node_config::{described, identity, not_formatted, variables};
 use joined::{Joined, let_voters_change};
 use mounts::Machine;
 

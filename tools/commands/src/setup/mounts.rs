@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use gracchus_terminal::failure::Usage;
 
-use super::super::dev::identity;
+use crate::node_config::identity;
 
 /// How many data directories are remembered.
 const REMEMBERED_MAX: usize = 100;

@@ -7,7 +7,7 @@ use gracchus_terminal::failure::Usage;
 
 use super::SetupArgs;
 use super::joined::{Joined, is_loopback, names_and_ports};
-use crate::dev::COPIES;
+use crate::node_config::COPIES;
 
 const PORT: u16 = 9092;
 /// Further listeners are so far apart: the controller's first, then those for brokers.

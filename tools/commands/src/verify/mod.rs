@@ -16,8 +16,8 @@ use serde_json::{Value, json};
 use views::ids;
 use views::partitions::{Described, bounds, topics_of};
 
-use super::partition::{Selected, selected};
-use super::topic::ClusterArgs;
+use crate::connect::ClusterArgs;
+use crate::selection::{Selected, selected};
 use compare::{AT_ONCE, Cursor, compacted, round};
 
 /// About so much is read of a partition at one time.

@@ -9,7 +9,7 @@ use storage::Shutdown;
 use tokio::time::{MissedTickBehavior, interval};
 use views::{Chart, Fact, Facts, NodeReport, Series, Unit};
 
-use crate::dev::now_ms;
+use crate::clock::now_ms;
 
 type Line = (&'static str, fn(&Sample) -> Option<f64>);
 

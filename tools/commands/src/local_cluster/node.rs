@@ -1,5 +1,4 @@
-//! The process of one node of a cluster on this machine. It goes on without whoever started it; its number is in a file
-//! beside its settings, so that any terminal can find it.
+//! The process of a local cluster's node. It outlives its parent, and any terminal can find it through its PID file.
 
 use std::fs::File;
 use std::os::unix::process::CommandExt as _;
@@ -15,31 +14,31 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::folder;
 
-/// The pause between looks at a process that is to end.
+/// The polling interval while waiting for a process.
 const PAUSE: Duration = Duration::from_millis(50);
-/// So often a new process is looked at until it has its name.
+/// How many times to poll until a new process has its command line.
 const NAME_LOOKS: usize = 200;
-/// So often the ports of a node that is to start are tried.
+/// How many times to try a node's ports before starting it.
 const PORT_LOOKS: usize = 100;
 
 /// A node and where its files are.
 #[derive(Clone, Debug)]
-pub(super) struct Node {
-    pub(super) id: i32,
-    pub(super) dir: PathBuf,
+pub(crate) struct Node {
+    pub(crate) id: i32,
+    pub(crate) dir: PathBuf,
 }
 
 impl Node {
-    pub(super) fn new(id: i32, dir: PathBuf) -> Node {
+    pub(crate) fn new(id: i32, dir: PathBuf) -> Node {
         Node { id, dir }
     }
 
-    pub(super) fn properties(&self) -> PathBuf {
+    pub(crate) fn properties(&self) -> PathBuf {
         self.dir.join("server.properties")
     }
 
     /// Where its log goes.
-    pub(super) fn log(&self) -> PathBuf {
+    pub(crate) fn log(&self) -> PathBuf {
         self.dir.join("node.log")
     }
 
@@ -47,9 +46,8 @@ impl Node {
         self.dir.join("pid")
     }
 
-    /// Starts its process, in a group of its own: Ctrl-C is for who started it. Variables of a container would say the same
-    /// of each node, and do not count.
-    pub(super) fn spawn(&self) -> anyhow::Result<Child> {
+    /// Starts the node in its own process group, so that Ctrl-C does not reach it, and without the container variables.
+    pub(crate) fn spawn(&self) -> anyhow::Result<Child> {
         let log = File::options().create(true).append(true).open(self.log());
         let log = log.with_context(|| format!("cannot write {}", self.log().display()))?;
         let mut command = Command::new(std::env::current_exe()?);
@@ -59,7 +57,7 @@ impl Node {
             }
         }
         let mut child = command
-            // Warnings are picked from its log as text.
+            // Warnings are extracted from its log as text.
             .env_remove(gracchus_terminal::log_json::VARIABLE)
             .arg("server")
             .arg(self.properties())
@@ -69,7 +67,7 @@ impl Node {
             .process_group(0)
             .spawn()?;
         std::fs::write(self.pid_file(), child.id().to_string())?;
-        // It gets its name a little after it has begun, and would be taken for gone until then.
+        // Its command line appears shortly after the fork; until then it would look dead.
         for _ in 0..NAME_LOOKS {
             if self.running().is_some() || child.try_wait()?.is_some() {
                 break;
@@ -79,8 +77,8 @@ impl Node {
         Ok(child)
     }
 
-    /// The process, while it runs. A number that another program has by now is none.
-    pub(super) fn running(&self) -> Option<Pid> {
+    /// The process, if it is running. A PID that another program has reused does not count.
+    pub(crate) fn running(&self) -> Option<Pid> {
         let text = std::fs::read_to_string(self.pid_file()).ok()?;
         let pid = text.trim().parse().ok().filter(|pid: &i32| *pid > 0)?;
         let line = std::fs::read(format!("/proc/{pid}/cmdline")).ok()?;
@@ -92,21 +90,20 @@ impl Node {
         Pid::from_raw(pid)
     }
 
-    /// Whether its ports are free. A process that somebody has killed has no name any more, and may hold them a moment longer.
-    pub(super) fn check_ports(&self, config: &NodeConfig) -> Result<(), BindError> {
+    /// Checks that its ports are free. A killed process may hold them briefly after it looks dead.
+    pub(crate) fn check_ports(&self, config: &NodeConfig) -> Result<(), BindError> {
         let looks = if self.pid_file().exists() { PORT_LOOKS } else { 0 };
         once_free(config, looks, || std::thread::sleep(PAUSE))
     }
 
-    /// Sends a signal; whether there was a process to take it.
-    pub(super) fn signal(&self, signal: Signal) -> bool {
+    /// Sends a signal, and returns whether the process was running.
+    pub(crate) fn signal(&self, signal: Signal) -> bool {
         self.running()
             .is_some_and(|pid| kill_process(pid, signal).is_ok())
     }
 }
 
-/// Whether a process may still have its ports and its folder. It loses its name with its first thread, and those with its last,
-/// which may be waiting for a disk.
+/// Whether a process may still hold its ports and directory lock, which only its last thread releases, maybe after disk I/O.
 fn holds_on(process: Pid) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{}/status", process.as_raw_nonzero()));
     status.is_ok_and(|status| !(status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n")))
@@ -123,7 +120,7 @@ fn once_free(config: &NodeConfig, looks: usize, mut pause: impl FnMut()) -> Resu
 }
 
 /// `cluster start`.
-pub(super) fn start(nodes: &[Node]) -> anyhow::Result<()> {
+pub(crate) fn start(nodes: &[Node]) -> anyhow::Result<()> {
     for node in nodes {
         if node.running().is_some() {
             output::line(&format!("node {} is already running", node.id))?;
@@ -140,13 +137,13 @@ pub(super) fn start(nodes: &[Node]) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// `cluster stop`: all at one time, and waits for them.
-pub(super) fn stop(nodes: &[Node]) -> anyhow::Result<()> {
+/// `cluster stop`: signals all nodes, then waits for them.
+pub(crate) fn stop(nodes: &[Node]) -> anyhow::Result<()> {
     end(nodes, Signal::TERM, "stopped")
 }
 
 /// `cluster kill`.
-pub(super) fn kill(nodes: &[Node]) -> anyhow::Result<()> {
+pub(crate) fn kill(nodes: &[Node]) -> anyhow::Result<()> {
     end(nodes, Signal::KILL, "killed")
 }
 

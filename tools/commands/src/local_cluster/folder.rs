@@ -1,6 +1,5 @@
-//! The folder of a cluster on this machine: `node-ID` for each node, with its `server.properties`, its data and its log.
-//!
-//! What is there is never written over: settings that somebody changed stay, and so does what is formatted.
+//! The directory of a local cluster: `node-ID` for each node, with its `server.properties`, data and log. Edited configurations
+//! and formatted directories are never overwritten.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -14,40 +13,40 @@ use model::property_line;
 use storage::{Disk, RealDisk};
 
 use super::node::Node;
-use crate::dev::{identity, now_ms};
-use crate::server::described;
+use crate::clock::now_ms;
+use crate::node_config::{described, identity};
 
 const HOST: &str = "localhost";
 
-/// Controllers listen so far above their brokers.
+/// The offset from a broker's port to its controller's.
 const CONTROLLERS_ABOVE: u16 = 100;
-/// And the console, the schema registry and the REST proxy so far.
+/// The offsets to the ports of the console, the schema registry and the REST proxy.
 const CONSOLES_ABOVE: u16 = 200;
 
-/// More nodes would share ports with controllers, and no machine serves them.
-pub(super) const NODES_MAX: u16 = 99;
+/// With more nodes, broker and controller ports would overlap.
+pub(crate) const NODES_MAX: u16 = 99;
 
-pub(super) const DISKS_MAX: u16 = 16;
+pub(crate) const DISKS_MAX: u16 = 16;
 
 const NODE: &str = "node-";
-/// The folder of a node that has left; its id is not given again.
+/// Marks the directory of a removed node, whose id is not reused.
 const REMOVED: &str = "removed-";
 
-/// The voters of a new cluster, while not all of its nodes are formatted: each must be told the same.
+/// The initial voters, kept until all nodes are formatted, since each needs the same list.
 const FIRST_VOTERS: &str = "first-voters";
 
 const BOOTSTRAP_SERVERS: &str = "controller.quorum.bootstrap.servers";
 const AUTO_JOIN: &str = "controller.quorum.auto.join.enable";
 
-/// The nodes of the cluster in a folder, by id; none where there is no cluster.
-pub(super) fn nodes(folder: &Path) -> anyhow::Result<Vec<Node>> {
+/// The nodes in a cluster directory, sorted by id; empty if there is no cluster.
+pub(crate) fn nodes(folder: &Path) -> anyhow::Result<Vec<Node>> {
     let mut nodes = Vec::new();
     let entries = match std::fs::read_dir(folder) {
         Ok(entries) => entries,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(nodes),
         Err(error) => return Err(error).with_context(|| format!("cannot read {}", folder.display())),
     };
-    // What is logged and signalled names whole paths.
+    // Logs and process lookups use absolute paths.
     let folder = folder.canonicalize()?;
     for entry in entries {
         let name = entry?.file_name();
@@ -63,8 +62,8 @@ pub(super) fn nodes(folder: &Path) -> anyhow::Result<Vec<Node>> {
     Ok(nodes)
 }
 
-/// Those of the nodes that `ids` names; all of them when it names none.
-pub(super) fn chosen(folder: &Path, ids: &[i32]) -> anyhow::Result<Vec<Node>> {
+/// The nodes with the given ids, or all if `ids` is empty.
+pub(crate) fn chosen(folder: &Path, ids: &[i32]) -> anyhow::Result<Vec<Node>> {
     let mut nodes = nodes(folder)?;
     if nodes.is_empty() {
         let text = format!(
@@ -82,8 +81,8 @@ pub(super) fn chosen(folder: &Path, ids: &[i32]) -> anyhow::Result<Vec<Node>> {
     Ok(nodes)
 }
 
-/// Whether the ports of a new cluster are free: once it is made, its folder keeps them.
-pub(super) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
+/// Checks that a new cluster's ports are free, before its configuration fixes them.
+pub(crate) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
     let steps = (0..count).flat_map(|step| [step, step + CONTROLLERS_ABOVE, step + CONSOLES_ABOVE]);
     for port in steps.filter_map(|step| port.checked_add(step)) {
         let bound = std::net::TcpListener::bind((HOST, port));
@@ -97,9 +96,8 @@ pub(super) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Makes the settings of a cluster of `count` nodes, whose brokers listen from `port` on and have `disks` log
-/// directories each.
-pub(super) fn make(folder: &Path, count: u16, port: u16, disks: u16) -> anyhow::Result<Vec<Node>> {
+/// Writes the configurations of `count` nodes, with broker ports from `port` and `disks` log directories each.
+pub(crate) fn make(folder: &Path, count: u16, port: u16, disks: u16) -> anyhow::Result<Vec<Node>> {
     let last = u32::from(port) + u32::from(CONSOLES_ABOVE) + u32::from(count);
     if port == 0 || last > u32::from(u16::MAX) {
         let text = format!(
@@ -126,7 +124,7 @@ pub(super) fn make(folder: &Path, count: u16, port: u16, disks: u16) -> anyhow::
     nodes(&folder)
 }
 
-/// The `server.properties` of one node: what a cluster needs, and the copies that so many nodes can hold.
+/// The `server.properties` of one node, with replication factors that fit the node count.
 fn settings(node: &Node, count: u16, port: u16, disks: u16) -> String {
     let broker = |id: u16| port + id - 1;
     let controller = |id: u16| broker(id) + CONTROLLERS_ABOVE;
@@ -150,7 +148,7 @@ fn settings(node: &Node, count: u16, port: u16, disks: u16) -> String {
         ),
         ("controller.listener.names", "CONTROLLER"),
         (BOOTSTRAP_SERVERS, &voters.join(",")),
-        // A node whose data was deleted votes again by itself.
+        // A node whose data was deleted rejoins the quorum automatically.
         (AUTO_JOIN, "true"),
         ("log.dirs", &log_dirs(node, disks.into())),
         ("default.replication.factor", &copies),
@@ -188,15 +186,15 @@ fn log_dirs(node: &Node, count: usize) -> String {
 
 /// A node that is to be added.
 #[derive(Debug)]
-pub(super) struct Newcomer {
-    /// The highest id that the cluster knows.
-    pub(super) above: i32,
-    pub(super) is_voter: bool,
-    pub(super) disks: Option<u16>,
+pub(crate) struct Newcomer {
+    /// The highest node id that the cluster knows.
+    pub(crate) above: i32,
+    pub(crate) is_voter: bool,
+    pub(crate) disks: Option<u16>,
 }
 
-/// Makes the settings of one more node: those of the first, with what somebody has changed there.
-pub(super) fn add(
+/// Writes the configuration of a new node, based on the first node's, including its edits.
+pub(crate) fn add(
     folder: &Path,
     nodes: &[Node],
     configs: &[NodeConfig],
@@ -232,7 +230,7 @@ pub(super) fn add(
             model.quorum.voters.is_empty().then(|| voters.join(",")),
         ),
         (AUTO_JOIN, newcomer.is_voter.then(|| "true".to_owned())),
-        // Those of the first node are its own.
+        // The first node's values do not apply.
         ("advertised.listeners", None),
         ("metadata.log.dir", None),
         ("cordoned.log.dirs", None),
@@ -243,31 +241,31 @@ pub(super) fn add(
     let changes = changes.into_iter().chain(consoles);
     let changes: Changes = changes.map(|(key, value)| (key.to_owned(), value)).collect();
     let settings = rewrite(&read_file(&first.properties())?, &changes, "gracchus cluster add");
-    // With its file it is a node of the cluster: that is there whole or not at all.
+    // The file makes the node part of the cluster, so it is written atomically.
     std::fs::create_dir_all(&node.dir)?;
     RealDisk.replace(&node.properties(), &settings)?;
     Ok(node)
 }
 
-/// Has a node be none of the cluster any more; where its files are now.
-pub(super) fn put_aside(node: &Node) -> anyhow::Result<PathBuf> {
+/// Removes a node from the cluster directory, and returns the new location of its files.
+pub(crate) fn put_aside(node: &Node) -> anyhow::Result<PathBuf> {
     let aside = node.dir.with_file_name(format!("{REMOVED}{}", node.id));
     std::fs::rename(&node.dir, &aside).with_context(|| format!("cannot rename {}", node.dir.display()))?;
     Ok(aside)
 }
 
-/// What a node's file comes to. Variables do not count: they would say the same of each node.
-pub(super) fn config(node: &Node) -> anyhow::Result<NodeConfig> {
+/// Reads a node's configuration. Environment variables are ignored, because they would apply to every node.
+pub(crate) fn config(node: &Node) -> anyhow::Result<NodeConfig> {
     Ok(described(&Given::in_file(&node.properties())?)?)
 }
 
-/// The same of all of them.
-pub(super) fn configs(nodes: &[Node]) -> anyhow::Result<Vec<NodeConfig>> {
+/// Reads the configuration of each node.
+pub(crate) fn configs(nodes: &[Node]) -> anyhow::Result<Vec<NodeConfig>> {
     nodes.iter().map(config).collect()
 }
 
-/// Formats the nodes that are not formatted yet, for the cluster of those that are.
-pub(super) fn format_new(folder: &Path, configs: &[NodeConfig]) -> anyhow::Result<()> {
+/// Formats the unformatted nodes, with the cluster id of the formatted ones.
+pub(crate) fn format_new(folder: &Path, configs: &[NodeConfig]) -> anyhow::Result<()> {
     let known = configs
         .iter()
         .flat_map(|config| &config.log_dirs)
@@ -293,7 +291,7 @@ pub(super) fn format_new(folder: &Path, configs: &[NodeConfig]) -> anyhow::Resul
     for config in configs {
         format(&disk, config, &options, now_ms())?;
     }
-    // From now on an empty disk must not pass for one of theirs.
+    // From now on, an empty disk must not be formatted as an initial voter.
     if first_voters.is_some() {
         std::fs::remove_file(&noted)?;
         std::fs::File::open(folder)?.sync_all()?;
