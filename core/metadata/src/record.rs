@@ -3,6 +3,7 @@
 //! A record this version does not know is an error, never skipped: an image that lacks a record is not the truth.
 
 use bytes::Bytes;
+use model::screaming_snake_case;
 use wire::internal::metadata_log as log;
 use wire::{DecodeError, EncodeError, Keyed, Message, Reader, Value, Writer};
 
@@ -240,15 +241,4 @@ impl MetadataRecord {
             self.to_value(version)
         )
     }
-}
-
-fn screaming_snake_case(name: &str) -> String {
-    let mut out = String::new();
-    for letter in name.chars() {
-        if letter.is_ascii_uppercase() && !out.is_empty() {
-            out.push('_');
-        }
-        out.push(letter.to_ascii_uppercase());
-    }
-    out
 }

@@ -11,6 +11,7 @@ pub mod config;
 mod error_code;
 mod ids;
 mod java_hash;
+mod json;
 mod properties;
 mod shared_map;
 mod topic;
@@ -21,6 +22,7 @@ mod words;
 pub use error_code::ErrorCode;
 pub use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 pub use java_hash::{java_string_hash, partition_for_id};
+pub use json::write_json_string;
 pub use properties::{
     PropertiesError, Property, parse_properties, properties_of_bytes, properties_of_text, property_line,
 };
@@ -29,6 +31,6 @@ pub use topic::{
     CLUSTER_METADATA, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TOPIC_NAME_MAX, TRANSACTION_STATE, TopicNameError,
     TopicPartition, is_internal, metric_name, validate_topic_name,
 };
-pub use units::{in_units, java_double};
+pub use units::{byte_size, in_units, java_double};
 pub use uuid::{ParseUuidError, Uuid};
-pub use words::counted;
+pub use words::{counted, screaming_snake_case};

@@ -25,3 +25,12 @@ pub fn java_double(number: f64) -> String {
         format!("{number:?}")
     }
 }
+
+/// Formats a size for tables and progress bars: `1.50 GiB`, `12 B`.
+pub fn byte_size(bytes: u64) -> String {
+    let power = bytes.checked_ilog(1024).unwrap_or(0);
+    match ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"].get((power as usize).wrapping_sub(1)) {
+        Some(unit) => format!("{:.2} {unit}", bytes as f64 / 1024_u64.pow(power) as f64),
+        None => format!("{bytes} B"),
+    }
+}

@@ -9,6 +9,18 @@ pub fn counted(number: impl Display, thing: &str) -> String {
     format!("{number} {thing}{ending}")
 }
 
+/// Converts `CamelCase` to the `SCREAMING_SNAKE_CASE` of Java's enum constants.
+pub fn screaming_snake_case(name: &str) -> String {
+    let mut out = String::new();
+    for letter in name.chars() {
+        if letter.is_ascii_uppercase() && !out.is_empty() {
+            out.push('_');
+        }
+        out.push(letter.to_ascii_uppercase());
+    }
+    out
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use bytestring::ByteString;
-use model::{Uuid, java_double};
+use model::{Uuid, java_double, write_json_string};
 
 /// A field's value.
 #[derive(Clone, Debug, PartialEq)]
@@ -82,7 +82,7 @@ impl fmt::Display for Value {
             Value::Bool(value) => write!(f, "{value}"),
             Value::Int(value) => write!(f, "{value}"),
             Value::Float(value) => write_float(f, *value),
-            Value::String(text) => write_text(f, text),
+            Value::String(text) => write_json_string(f, text),
             Value::Bytes(bytes) => write!(f, "\"{}\"", STANDARD.encode(bytes)),
             Value::Uuid(id) => write!(f, "\"{id}\""),
             Value::Array(elements) => {
@@ -118,24 +118,6 @@ fn write_camel_case(f: &mut fmt::Formatter<'_>, name: &str) -> fmt::Result {
         f.write_str(letters.as_str())?;
     }
     Ok(())
-}
-
-fn write_text(f: &mut fmt::Formatter<'_>, text: &str) -> fmt::Result {
-    f.write_char('"')?;
-    for letter in text.chars() {
-        match letter {
-            '"' => f.write_str("\\\"")?,
-            '\\' => f.write_str("\\\\")?,
-            '\n' => f.write_str("\\n")?,
-            '\r' => f.write_str("\\r")?,
-            '\t' => f.write_str("\\t")?,
-            '\u{8}' => f.write_str("\\b")?,
-            '\u{c}' => f.write_str("\\f")?,
-            '\0'..='\u{1f}' => write!(f, "\\u{:04X}", u32::from(letter))?,
-            _ => f.write_char(letter)?,
-        }
-    }
-    f.write_char('"')
 }
 
 /// What is no number in JSON stands in quotes.

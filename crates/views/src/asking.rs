@@ -56,12 +56,3 @@ pub fn ids(ids: &[i32]) -> String {
 pub(crate) fn texts<T: ToString>(things: &[T]) -> Vec<String> {
     things.iter().map(T::to_string).collect()
 }
-
-/// Bytes for people: `1.50 GiB`.
-pub(crate) fn size(bytes: u64) -> String {
-    let power = bytes.checked_ilog(1024).unwrap_or(0);
-    match ["KiB", "MiB", "GiB", "TiB", "PiB", "EiB"].get((power as usize).wrapping_sub(1)) {
-        Some(unit) => format!("{:.2} {unit}", bytes as f64 / 1024_u64.pow(power) as f64),
-        None => format!("{bytes} B"),
-    }
-}

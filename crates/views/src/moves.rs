@@ -8,10 +8,10 @@ use client::{
     ReplicaOnDisk,
 };
 use futures_util::future::join_all;
-use model::TopicPartition;
+use model::{TopicPartition, byte_size};
 use tokio::time::timeout;
 
-use crate::asking::{MOMENT, ids, size};
+use crate::asking::{MOMENT, ids};
 use crate::partitions::{described, topics_of};
 use crate::{DirMove, Move, Throttle, settings};
 
@@ -280,8 +280,13 @@ impl Sight<'_> {
             });
         };
         let free = bytes(dir.usable_bytes?);
-        (free < self.whole().saturating_sub(self.size_on(broker)))
-            .then(|| format!("{} on broker {broker} has only {} free", dir.path, size(free)))
+        (free < self.whole().saturating_sub(self.size_on(broker))).then(|| {
+            format!(
+                "{} on broker {broker} has only {} free",
+                dir.path,
+                byte_size(free)
+            )
+        })
     }
 }
 

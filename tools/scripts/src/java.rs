@@ -2,7 +2,7 @@
 //! of users look for both. Also what Java makes of input that is not plain UTF-8.
 
 use client::{BrokerError, ClientError};
-use model::ErrorCode;
+use model::{ErrorCode, screaming_snake_case};
 
 /// The class of the exception for a code.
 pub(super) fn class(code: ErrorCode) -> String {
@@ -81,17 +81,6 @@ pub(super) fn warn_about_encoding(input: &[u8]) -> bool {
     };
     eprintln!("warning: the input {effect}, as in Kafka; `gracchus produce` reads it correctly");
     true
-}
-
-fn screaming_snake_case(name: &str) -> String {
-    let mut out = String::new();
-    for letter in name.chars() {
-        if letter.is_ascii_uppercase() && !out.is_empty() {
-            out.push('_');
-        }
-        out.push(letter.to_ascii_uppercase());
-    }
-    out
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ use std::fs::File;
 use std::io::{self, IsTerminal as _, Seek as _};
 use std::time::{Duration, Instant};
 
-use indicatif::{HumanBytes, HumanCount, ProgressBar, ProgressDrawTarget, ProgressStyle};
+use indicatif::{HumanCount, ProgressBar, ProgressDrawTarget, ProgressStyle};
+pub use model::byte_size as size;
 
 use crate::output::{Format, harmless};
 
@@ -172,11 +173,6 @@ pub async fn follow_file(file: io::Result<File>, format: Format, what: &str) {
         }
     }
     std::future::pending().await
-}
-
-/// Bytes for people: `1.50 GiB`.
-pub fn size(bytes: u64) -> String {
-    HumanBytes(bytes).to_string()
 }
 
 /// Seconds for people: `3m 20s`.

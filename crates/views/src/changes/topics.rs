@@ -8,11 +8,11 @@ use client::{
     DeletedRecords, NewPartitions, NewTopic, RecordsToDelete, TopicDescription,
 };
 use model::acl::Operation;
-use model::{ErrorCode, TopicPartition, Uuid, counted};
+use model::{ErrorCode, TopicPartition, Uuid, byte_size, counted};
 
 use super::line::Line;
 use super::{Done, Planned, Tally, each_once, named};
-use crate::asking::{in_time, refusal, size};
+use crate::asking::{in_time, refusal};
 use crate::moves::{copies, reassignments_if_told};
 use crate::topics::{PAGE, describe, keys, one, refused, rows};
 use crate::{Applied, Change, Emptying, Plan, Position, groups, partitions, settings};
@@ -442,7 +442,7 @@ pub(super) async fn plan_delete(client: &Client, names: &[String]) -> Planned {
     for row in rows(client, &names).await? {
         let mut has = vec![counted(row.partitions, "partition")];
         has.extend(row.records.map(|it| counted(it, "record")));
-        has.extend(row.bytes.map(|it| size(it.unsigned_abs())));
+        has.extend(row.bytes.map(|it| byte_size(it.unsigned_abs())));
         plan.step(format!("topic {}", row.topic), Some(has.join(", ")), None);
     }
     for (place, name) in names.iter().enumerate() {
