@@ -8,30 +8,13 @@ use axum::extract::Request;
 use axum::middleware::Next;
 use axum::response::Response;
 use parking_lot::Mutex;
+use schemas::dynamic::json_weight;
 use serde_json::Value;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use web::{Permit, Refusal, User};
 
 /// The most memory that JSON from outside may take once it is parsed.
 pub(crate) const JSON_WEIGHT: usize = 64 << 20;
-
-/// About the bytes of memory that JSON takes once it is parsed: a hundred times its own, if it is all small objects.
-pub(crate) fn json_weight(json: &[u8]) -> usize {
-    let (mut weight, mut is_quoted, mut is_escaped) = (json.len(), false, false);
-    for byte in json {
-        match byte {
-            _ if is_escaped => is_escaped = false,
-            b'\\' => is_escaped = true,
-            b'"' => is_quoted = !is_quoted,
-            _ if is_quoted => {}
-            b'{' => weight += 640,
-            b'[' => weight += 128,
-            b',' | b':' => weight += 32,
-            _ => {}
-        }
-    }
-    weight
-}
 
 /// Parses JSON from outside, or says why not.
 pub(crate) fn parsed(json: &[u8]) -> Result<Value, String> {

@@ -30,7 +30,7 @@ use views::{Basis, Change, Names, Owner, Plan};
 use web::{Costly, Permit, Refusal, User};
 
 use crate::Settings;
-use crate::bounds::{JSON_WEIGHT, Queues, count_answer, json_weight};
+use crate::bounds::{JSON_WEIGHT, Queues, count_answer};
 use change::PlannedChange;
 use history::{Histories, Kind};
 
@@ -145,7 +145,7 @@ async fn weighed(request: Request) -> Result<(String, Permit), Refusal> {
     let bytes = bytes.map_err(|_| Refusal::bad_request("incomplete request body"))?;
     web::json::check_content_type(&parts.headers)?;
     let json = web::json::decode(&bytes)?.into_owned();
-    let weight = json_weight(json.as_bytes());
+    let weight = ::schemas::dynamic::json_weight(json.as_bytes());
     if weight > JSON_WEIGHT {
         let message = "the request has too many fields; split it into smaller requests";
         return Err(Refusal::new(StatusCode::PAYLOAD_TOO_LARGE, message));

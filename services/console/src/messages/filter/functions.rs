@@ -8,11 +8,11 @@ use base64::prelude::BASE64_STANDARD;
 use cel::common::ast::operators as op;
 use jiff::fmt::temporal::DateTimeParser;
 use jiff::tz::TimeZone;
+use schemas::dynamic::json_weight;
 use serde_json::{Number, Value};
 
 use super::evaluation::{Budget, Failure, because};
 use super::program::Program;
-use crate::bounds::json_weight;
 use crate::messages::record::weight;
 
 pub(super) const NAMES: [&str; 33] = [

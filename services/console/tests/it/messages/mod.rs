@@ -153,7 +153,7 @@ impl Scene {
     }
 }
 
-fn record(topic: &str, partition: i32, value: impl Into<Vec<u8>>) -> ProducerRecord {
+pub(crate) fn record(topic: &str, partition: i32, value: impl Into<Vec<u8>>) -> ProducerRecord {
     ProducerRecord {
         partition: Some(partition),
         ..ProducerRecord::new(topic, value.into())

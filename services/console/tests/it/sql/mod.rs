@@ -16,6 +16,8 @@ use test_cluster::TestCluster;
 use web::testing::Served;
 use web::{Cluster, SignIn};
 
+use crate::messages::record;
+
 const JAAS: &str = r#"org.apache.kafka.common.security.plain.PlainLoginModule required username="root" password="p" user_root="p" user_ann="p";"#;
 const LONG: Duration = Duration::from_secs(300);
 /// In the future, so that retention deletes nothing.
@@ -201,12 +203,5 @@ impl Outcome {
             "{words}: {self:?}"
         );
         assert!(self.done.is_null(), "{self:?}");
-    }
-}
-
-fn record(topic: &str, partition: i32, value: impl Into<Vec<u8>>) -> ProducerRecord {
-    ProducerRecord {
-        partition: Some(partition),
-        ..ProducerRecord::new(topic, value.into())
     }
 }
