@@ -8,6 +8,7 @@
 pub mod access;
 mod client;
 mod peer;
+mod poll;
 
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpStream};
@@ -16,6 +17,7 @@ use std::sync::atomic::{AtomicU16, Ordering};
 
 pub use client::{Client, PATIENCE, api_versions_request, frame, framed};
 pub use peer::{Answer, Asked, Peer};
+pub use poll::{Poll, eventually, wait_until};
 
 /// The settings of a node of one on ports that the system chooses, with `more`, which may say otherwise.
 pub fn settings(more: &[(&str, &str)]) -> BTreeMap<String, String> {

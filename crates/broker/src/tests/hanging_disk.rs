@@ -5,7 +5,6 @@ use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use broker_api::dispatch::{Node, now_ms};
 use broker_config::NodeConfig;
@@ -13,7 +12,7 @@ use broker_config::format::{FormatOptions, InitialControllers, format};
 use parking_lot::{Condvar, Mutex};
 use storage::{DirEntry, DirLock, Disk, DiskFile, RealDisk};
 use tempfile::TempDir;
-use testkit::{Client, PATIENCE};
+use testkit::{Client, wait_until};
 use wire::FileSource;
 use wire::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
@@ -113,15 +112,6 @@ pub(crate) fn produce_request(batch: bytes::Bytes) -> ProduceRequest {
             ..TopicProduceData::default()
         }],
         ..ProduceRequest::default()
-    }
-}
-
-#[track_caller]
-pub(crate) fn wait_until(mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + 3 * PATIENCE;
-    while !holds() {
-        assert!(Instant::now() < deadline, "the condition never held");
-        std::thread::sleep(Duration::from_millis(2));
     }
 }
 

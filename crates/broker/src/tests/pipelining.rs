@@ -5,10 +5,11 @@ use std::time::Duration;
 use broker_api::dispatch::now_ms;
 use broker_replicas::fixture::batch;
 use model::{Offset, ProducerEpoch, ProducerId};
+use testkit::wait_until;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use wire::records::{BatchBuilder, Producer};
 
-use crate::tests::hanging_disk::{HangingBroker, produce_request, wait_until};
+use crate::tests::hanging_disk::{HangingBroker, produce_request};
 
 fn stalled_broker(window_ms: u64) -> HangingBroker {
     let window = window_ms.to_string();

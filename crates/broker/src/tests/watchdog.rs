@@ -4,8 +4,9 @@
 
 use broker_replicas::fixture::batch;
 use model::BrokerId;
+use testkit::wait_until;
 
-use crate::tests::hanging_disk::{HangingBroker, produce_request, wait_until};
+use crate::tests::hanging_disk::{HangingBroker, produce_request};
 
 const TIMEOUT: (&str, &str) = ("log.dir.hang.timeout.ms", "1000");
 

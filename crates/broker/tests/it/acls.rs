@@ -1,13 +1,12 @@
 //! Rules of access as an operator makes them, what they keep from whom, and what the audit log says of it.
 
-use std::time::{Duration, Instant};
-
 use broker::config::STANDARD_AUTHORIZER;
 use broker::dispatch::Access;
 use broker::handlers::APIS;
 use bytes::Bytes;
 use model::ErrorCode;
 use model::acl::{ANY_CODE, CLUSTER_NAME, Operation, Permission, Resource};
+use testkit::Poll;
 use wire::ApiKey;
 use wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasRequestEntryData, EntityData, OpData,
@@ -311,14 +310,10 @@ fn what_a_broker_passes_on_is_judged_by_who_asked_and_from_where() {
     let rule = allowing("bob", Operation::Read, Resource::topic("t"));
     assert_eq!(create(&mut bob, vec![rule.clone()]), [REFUSED]);
     assert_eq!(create(&mut alice, vec![rule]), [0]);
-    let (deadline, expected) = (
-        Instant::now() + Duration::from_secs(60),
-        (0, format!("t {CLUSTER_NAME}")),
-    );
-    while describe(&mut alice) != expected {
-        assert!(Instant::now() < deadline, "the rule has to reach every broker");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    let expected = (0, format!("t {CLUSTER_NAME}"));
+    Poll::new(60, 10).until("the rule has to reach every broker", || {
+        describe(&mut alice) == expected
+    });
     assert_eq!(set(&mut alice, BROKER, "", ("log.retention.ms", "9000000")).0, 0);
 }
 

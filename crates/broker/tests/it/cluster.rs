@@ -1,6 +1,7 @@
 //! What clients are told about the cluster: its nodes, APIs and features.
 
 use model::ErrorCode;
+use testkit::wait_until;
 use wire::ApiKey;
 use wire::messages::api_versions::ApiVersionsRequest;
 use wire::messages::describe_cluster::{DescribeClusterRequest, DescribeClusterResponse};
@@ -10,7 +11,7 @@ use wire::messages::incremental_alter_configs::{
 
 use crate::compaction::fetch;
 use crate::configs::{TOPIC, alter};
-use crate::scrubbing::{fill, wait_until};
+use crate::scrubbing::fill;
 use crate::support::{Client, Node, api_versions_request};
 
 fn describe(client: &mut Client, version: i16, endpoint_type: i8) -> DescribeClusterResponse {

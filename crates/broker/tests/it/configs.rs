@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, OnceLock};
-use std::time::{Duration, Instant};
 
 use broker::{LogLevels, install_log_levels};
 use bytes::Bytes;
 use model::ErrorCode;
+use testkit::Poll;
 use wire::messages::alter_configs::{self, AlterConfigsRequest};
 use wire::messages::create_topics::{CreatableTopic, CreatableTopicConfig, CreateTopicsRequest};
 use wire::messages::describe_configs::{
@@ -228,11 +228,9 @@ fn what_is_set_for_brokers_holds_for_every_topic_without_a_setting_of_its_own() 
         }
     }
     alter(&mut client, BROKER, "", &[("log.retention.bytes", Some("2000"))]);
-    let patience = Instant::now() + Duration::from_secs(20);
-    while log_start(&mut client, "follows") == 0 {
-        assert!(Instant::now() < patience, "old segments have to go");
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    Poll::new(20, 5).until("old segments have to go", || {
+        log_start(&mut client, "follows") != 0
+    });
     assert_eq!(log_start(&mut client, "kept"), 0);
 
     alter(&mut client, BROKER, "1", &[("message.max.bytes", Some("1000"))]);

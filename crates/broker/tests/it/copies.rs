@@ -1,12 +1,13 @@
 //! Topics that are copies of others, with gaps in their offsets, on two brokers.
 
 use model::{ErrorCode, Offset};
+use testkit::wait_until;
 use wire::messages::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use wire::records::BatchBuilder;
 
 use super::compaction::{fetch, produce_request};
 use super::configs::{TOPIC, alter};
-use super::scrubbing::{fill, wait_until};
+use super::scrubbing::fill;
 use super::support::Node;
 
 /// Makes a copy of the topic `t`, which ends at `end`.

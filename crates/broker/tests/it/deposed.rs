@@ -1,11 +1,12 @@
 //! A broker that does not reach its controller may lead no more, and not know.
 
 use model::{ErrorCode, ProducerEpoch, ProducerId};
+use testkit::wait_until;
 use wire::messages::unregister_broker::UnregisterBrokerRequest;
 use wire::records::{BatchBuilder, Producer};
 
 use super::compaction::try_produce;
-use super::scrubbing::{fill, wait_until};
+use super::scrubbing::fill;
 use super::support::Node;
 
 #[test]

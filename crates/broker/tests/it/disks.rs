@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 
 use model::ErrorCode;
 use tempfile::TempDir;
+use testkit::wait_until;
 use wire::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
 use wire::messages::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResult};
 use wire::messages::metadata::MetadataRequest;
 
 use super::compaction::{fetch, read};
 use super::configs::{BROKER, TOPIC, alter, refused};
-use super::scrubbing::{fill, wait_until};
+use super::scrubbing::fill;
 use super::support::{Client, Node};
 
 /// However busy the machine is, nobody is fenced and nobody halts.

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use model::{ErrorCode, Uuid};
+use testkit::wait_until;
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::describe_groups::DescribeGroupsRequest;
 use wire::messages::find_coordinator::FindCoordinatorRequest;
@@ -17,7 +18,6 @@ use wire::messages::offset_fetch::{
 };
 use wire::messages::sync_group::{SyncGroupRequest, SyncGroupRequestAssignment};
 
-use crate::scrubbing::wait_until;
 use crate::support::{Client, Node};
 
 const NONE: i16 = 0;

@@ -7,6 +7,7 @@ use broker::{Broker, StartError};
 use bytes::Bytes;
 use storage::MetaProperties;
 use tempfile::TempDir;
+use testkit::wait_until;
 use wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
@@ -19,7 +20,6 @@ use wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use wire::records::{DecompressionLimit, entries};
 
 use crate::compaction::fetch;
-use crate::scrubbing::wait_until;
 use crate::support::{Client, free_address};
 
 fn unpacked(name: &str) -> TempDir {

@@ -1,7 +1,8 @@
 //! Listeners that come and go while a node runs, and what each has for itself.
 
 use std::net::{SocketAddr, TcpListener, TcpStream};
-use std::time::{Duration, Instant};
+
+use testkit::Poll;
 
 use crate::configs::{BROKER, alter};
 use crate::support::{Client, Node, api_versions_request};
@@ -16,11 +17,7 @@ fn listeners(outside: &str) -> String {
 }
 
 fn served(address: SocketAddr) -> Client {
-    let began = Instant::now();
-    while TcpStream::connect(address).is_err() {
-        assert!(began.elapsed() < testkit::PATIENCE, "nobody listens");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    Poll::new(20, 10).until("nobody listens", || TcpStream::connect(address).is_ok());
     let mut client = Client::connect(address);
     assert_eq!(client.api_versions().error_code, 0);
     client

@@ -1,6 +1,7 @@
 //! A replica moves between the log directories of a running broker, as Kafka's tools have it do.
 
 use model::ErrorCode;
+use testkit::wait_until;
 use wire::messages::alter_replica_log_dirs::{
     AlterReplicaLogDir, AlterReplicaLogDirTopic, AlterReplicaLogDirsRequest,
 };
@@ -9,7 +10,7 @@ use wire::records::BatchBuilder;
 
 use super::compaction::{fetch, produce};
 use super::configs::{BROKER, alter};
-use super::scrubbing::{fill, wait_until};
+use super::scrubbing::fill;
 use super::support::{Client, Node};
 
 const RATE: &str = "replica.alter.log.dirs.io.max.bytes.per.second";

@@ -1,6 +1,7 @@
 //! A partition moves between running brokers: throttled, cancelled, to its end, and away from one that is down.
 
 use model::ErrorCode;
+use testkit::wait_until;
 use wire::messages::alter_partition_reassignments::{
     AlterPartitionReassignmentsRequest, ReassignablePartition, ReassignableTopic,
 };
@@ -10,7 +11,7 @@ use wire::records::BatchBuilder;
 
 use crate::compaction::{fetch, produce};
 use crate::configs::{BROKER, TOPIC, alter};
-use crate::scrubbing::{fill, wait_until};
+use crate::scrubbing::fill;
 use crate::support::Node;
 
 /// However busy the machine is, leaders stay; and one batch is all that a slow rate lets pass.

@@ -4,9 +4,9 @@ use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 
 use broker::format::InitialControllers;
+use testkit::wait_until;
 
 use crate::configs::{TOPIC, alter, create};
-use crate::scrubbing::wait_until;
 use crate::support::{Node, free_address};
 
 /// The value of `kafka_server_NAME`.

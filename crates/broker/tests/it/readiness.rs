@@ -3,7 +3,9 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 
-use super::scrubbing::{fill, wait_until};
+use testkit::wait_until;
+
+use super::scrubbing::fill;
 use super::support::{Node, free_address};
 
 #[test]

@@ -3,6 +3,7 @@
 
 use model::acl::{CLUSTER_NAME, Operation, ResourceType};
 use model::{ErrorCode, ProducerEpoch, ProducerId, Uuid};
+use testkit::wait_until;
 use wire::messages::consumer_group_describe::ConsumerGroupDescribeRequest;
 use wire::messages::consumer_group_heartbeat::ConsumerGroupHeartbeatRequest;
 use wire::messages::create_acls::{AclCreation, CreateAclsRequest};
@@ -19,7 +20,6 @@ use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduce
 use wire::messages::share_fetch::{self, ShareFetchRequest};
 use wire::records::{BatchBuilder, Producer};
 
-use crate::scrubbing::wait_until;
 use crate::support::{Client, Node};
 
 const TOPIC_REFUSED: i16 = ErrorCode::TopicAuthorizationFailed.code();

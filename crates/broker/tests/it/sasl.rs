@@ -14,7 +14,7 @@ use security::credential::ScramMechanism;
 use security::jaas::{PLAIN_MODULE, SCRAM_MODULE};
 use security::{Secret, SecurityProtocol};
 use storage::{Disk, RealDisk};
-use testkit::PATIENCE;
+use testkit::{PATIENCE, wait_until};
 use transport::{OpenOptions, RequestConnection, RequestError, Security};
 use wire::ApiKey;
 use wire::messages::alter_user_scram_credentials::{
@@ -30,7 +30,6 @@ use wire::records::BatchBuilder;
 
 use super::compaction::try_produce;
 use super::configs::{BROKER, alter};
-use super::scrubbing::wait_until;
 use super::support::{
     Client, Node, api_versions_request, frame, framed, free_address, try_call, wait_for_closed_sockets,
 };

@@ -4,10 +4,10 @@ use std::fs;
 use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
 
 use broker::metrics::Scrubbing;
 use model::ErrorCode;
+use testkit::wait_until;
 use wire::messages::create_topics::{
     CreatableReplicaAssignment, CreatableTopic, CreatableTopicConfig, CreateTopicsRequest,
 };
@@ -32,15 +32,6 @@ const RECORDS: usize = 12;
 /// Places in the first batch of a segment.
 const MAGIC: u64 = 16;
 const VALUE: u64 = 100;
-
-#[track_caller]
-pub(crate) fn wait_until(mut holds: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < 3 * testkit::PATIENCE, "it does not come about");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
 
 /// A topic of a few segments on these brokers, led by the first; all records have one key.
 pub(crate) fn fill(leader: &Node, brokers: &[i32]) {

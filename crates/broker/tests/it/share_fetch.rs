@@ -3,9 +3,9 @@
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
 use std::os::unix::fs::FileExt as _;
-use std::time::Duration;
 
 use model::{ErrorCode, Uuid};
+use testkit::eventually;
 use wire::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -340,14 +340,6 @@ fn find_coordinator(client: &mut Client, key_type: i8) {
         ..FindCoordinatorRequest::default()
     };
     assert_eq!(client.call(3, &request).error_code, 0);
-}
-
-fn eventually<T>(mut look: impl FnMut() -> Option<T>) -> T {
-    let found = (0..2_000).find_map(|_| {
-        std::thread::sleep(Duration::from_millis(10));
-        look()
-    });
-    found.unwrap()
 }
 
 #[test]

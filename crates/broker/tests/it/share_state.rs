@@ -1,8 +1,7 @@
 //! Share groups and their state over sockets, on two brokers: the group is coordinated by one, its state kept by both.
 
-use std::time::{Duration, Instant};
-
 use model::{ErrorCode, Uuid};
+use testkit::eventually;
 use wire::messages::alter_share_group_offsets::{
     AlterShareGroupOffsetsRequest, AlterShareGroupOffsetsRequestPartition, AlterShareGroupOffsetsRequestTopic,
 };
@@ -29,17 +28,6 @@ const SETTINGS: [(&str, &str); 5] = [
     ("share.coordinator.state.topic.replication.factor", "1"),
     ("share.coordinator.state.topic.prune.interval.ms", "50"),
 ];
-
-fn eventually<T>(mut attempt: impl FnMut() -> Option<T>) -> T {
-    let deadline = Instant::now() + Duration::from_secs(60);
-    loop {
-        if let Some(outcome) = attempt() {
-            return outcome;
-        }
-        assert!(Instant::now() < deadline);
-        std::thread::sleep(Duration::from_millis(20));
-    }
-}
 
 fn coordinator(client: &mut Client, key_type: i8, key: &str) -> Result<i32, i16> {
     let request = FindCoordinatorRequest {

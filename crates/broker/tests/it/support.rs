@@ -14,12 +14,11 @@ use broker::format::{FormatOptions, InitialControllers, format};
 use model::ErrorCode;
 use storage::{Disk, RealDisk};
 use tempfile::TempDir;
+use testkit::wait_until;
 pub(crate) use testkit::{Client, api_versions_request, frame, framed, free_address};
 use wire::Request;
 use wire::messages::list_groups::ListGroupsRequest;
 use wire::messages::list_transactions::ListTransactionsRequest;
-
-use crate::scrubbing::wait_until;
 
 /// Held while a child is started. Until it runs its program it has a copy of every socket of every test.
 static CHILD_STARTS: Mutex<()> = Mutex::new(());

@@ -3,11 +3,11 @@
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
 
 use broker::Broker;
 use broker::config::NodeConfig;
 use model::ErrorCode;
+use testkit::Poll;
 use transport::{OpenOptions, RequestConnection, RequestError, Security};
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::records::BatchBuilder;
@@ -15,6 +15,8 @@ use wire::records::BatchBuilder;
 use crate::compaction::produce_request;
 use crate::configs::{BROKER, alter, refused};
 use crate::support::{Node, api_versions_request, frame, try_call};
+
+const POLL: Poll = Poll::new(60, 50);
 
 const LISTENERS: (&str, &str) = (
     "listeners",
@@ -54,15 +56,6 @@ fn open(address: SocketAddr, trusted: &str, own: Option<&str>) -> Result<(), Req
     runtime
         .block_on(RequestConnection::open(&address.to_string(), &options))
         .map(drop)
-}
-
-#[track_caller]
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < 3 * testkit::PATIENCE, "{what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }
 
 #[test]
@@ -125,11 +118,11 @@ fn a_certificate_is_replaced_by_its_file_and_by_a_setting_while_clients_come() {
     let shows = |name: &str| open(address, name, None).is_ok();
     assert!(!shows("authority.pem"));
     file("first", "renewed");
-    until("the file is read anew", || shows("renewed.pem"));
+    POLL.until("the file is read anew", || shows("renewed.pem"));
     let is_over = AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            until("the test ends", || {
+            POLL.until("the test ends", || {
                 assert!(shows("authority.pem"), "a client has failed");
                 is_over.load(Ordering::SeqCst)
             });
@@ -150,7 +143,7 @@ fn a_certificate_is_replaced_by_its_file_and_by_a_setting_while_clients_come() {
             "1",
             &[(KEYSTORE, Some(&file("second", "node")))],
         );
-        until("the setting holds", || !shows("renewed.pem"));
+        POLL.until("the setting holds", || !shows("renewed.pem"));
         is_over.store(true, Ordering::SeqCst);
     });
 }
@@ -207,7 +200,7 @@ fn three_nodes_elect_forward_and_replicate_over_mutual_tls() {
             timeout_ms: 10_000,
             ..CreateTopicsRequest::default()
         };
-        until("it is made", || {
+        POLL.until("it is made", || {
             let is_there = [0, ErrorCode::TopicAlreadyExists.code()];
             try_call(node.connect(), 7, &request)
                 .is_some_and(|it| is_there.contains(&it.topics[0].error_code))
@@ -218,7 +211,7 @@ fn three_nodes_elect_forward_and_replicate_over_mutual_tls() {
         .append(broker::dispatch::now_ms(), None, Some(&vec![b'x'; 500_000]), &[])
         .unwrap();
     let request = produce_request(batch.build().unwrap());
-    until("all three have the record", || {
+    POLL.until("all three have the record", || {
         let mut answers = nodes
             .iter()
             .filter_map(|node| try_call(node.connect(), 9, &request));

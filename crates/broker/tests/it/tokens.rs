@@ -1,12 +1,11 @@
 //! Delegation tokens: who gets, sees, renews and ends one.
 
-use std::time::{Duration, Instant};
-
 use bytes::Bytes;
 use model::ErrorCode;
 use model::acl::{Operation, ResourceType};
 use security::Secret;
 use security::credential::token_hmac;
+use testkit::Poll;
 use wire::messages::create_acls::{AclCreation, CreateAclsRequest};
 use wire::messages::create_delegation_token::{CreatableRenewers, CreateDelegationTokenRequest};
 use wire::messages::delete_topics::DeleteTopicsRequest;
@@ -133,11 +132,7 @@ fn a_token_is_made_renewed_and_ended_through_a_broker_that_is_no_controller() {
     // One whose time is over is removed by the controller.
     let second = ann.call(1, &wanted(""));
     assert_eq!(expire(ann, &second.hmac, 0), 0);
-    let deadline = Instant::now() + 3 * testkit::PATIENCE;
-    while seen(ann, None) != Ok(Vec::new()) {
-        assert!(Instant::now() < deadline, "it is still there");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    Poll::new(60, 50).until("it is still there", || seen(ann, None) == Ok(Vec::new()));
     // Not even a super user, who has not said who it is.
     let not_allowed = ErrorCode::DelegationTokenRequestNotAllowed.code();
     for address in [broker.address(), node.address_of("CONTROLLER")] {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use model::{CONSUMER_OFFSETS, ErrorCode, ProducerEpoch, ProducerId, Uuid, partition_for_id};
+use testkit::wait_until;
 use wire::Records;
 use wire::messages::add_offsets_to_txn::AddOffsetsToTxnRequest;
 use wire::messages::add_partitions_to_txn::{
@@ -188,12 +189,6 @@ impl Writer {
     }
 }
 
-/// The end of a transaction is answered when it is decided: its markers follow.
-#[track_caller]
-fn until(is_so: impl FnMut() -> bool) {
-    crate::scrubbing::wait_until(is_so);
-}
-
 /// Asks until no other step of the transaction is under way, as clients do.
 fn again<R>(mut ask: impl FnMut() -> (i16, R)) -> R {
     for _ in 0..2_000 {
@@ -306,7 +301,7 @@ fn readers_of_what_is_committed_see_whole_transactions_and_no_others() {
     assert_eq!(writer.end(5, false), 0);
     assert_eq!(writer.send(13, "d"), 0);
     assert_eq!(writer.end(5, true), 0);
-    until(|| read(&mut client, topic, true) == ["a", "b", "d"]);
+    wait_until(|| read(&mut client, topic, true) == ["a", "b", "d"]);
     assert_eq!(read(&mut client, topic, false), ["a", "b", "c", "d"]);
     let listed = client.call(2, &ListTransactionsRequest::default());
     assert_eq!(&*listed.transaction_states[0].transactional_id, "w");
@@ -354,7 +349,7 @@ fn a_producer_that_was_replaced_writes_nothing_more() {
     assert_eq!(first.send(13, "late"), FENCED);
     assert_eq!(second.send(13, "kept"), 0);
     assert_eq!(second.end(5, true), 0);
-    until(|| read(&mut client, topic, true) == ["kept"]);
+    wait_until(|| read(&mut client, topic, true) == ["kept"]);
 }
 
 fn committed(client: &mut Client) -> (i16, i64) {
@@ -422,7 +417,7 @@ fn offsets_take_effect_with_their_transaction() {
         assert_eq!(committed(&mut client), unstable);
         assert_eq!(writer.end(end, commits), 0);
         let after = if commits { 7 } else { before };
-        until(|| committed(&mut client) == (0, after));
+        wait_until(|| committed(&mut client) == (0, after));
     }
 }
 
@@ -433,7 +428,7 @@ fn offsets_name_their_topics_by_id_from_version_6_on() {
     assert_eq!(writer.commit_offset(6), ErrorCode::UnknownTopicId.code());
     writer.topic_id = topic;
     assert_eq!((writer.commit_offset(6), writer.end(5, true)), (0, 0));
-    until(|| committed(&mut client) == (0, 7));
+    wait_until(|| committed(&mut client) == (0, 7));
 }
 
 #[test]
@@ -480,7 +475,7 @@ fn a_marker_that_comes_again_does_not_end_the_next_transaction() {
     assert_eq!(writer.commit_offset(5), 0);
     assert_eq!(writer.mark(1, 0), [FENCED; 2]);
     assert_eq!(writer.end(5, false), 0);
-    until(|| committed(&mut client) == (0, -1));
+    wait_until(|| committed(&mut client) == (0, -1));
     assert_eq!(read(&mut client, topic, true), ["kept"]);
 }
 
@@ -515,7 +510,7 @@ fn without_verification_older_producers_are_believed() {
     writer.add_partition();
     assert_eq!(writer.send(11, "a"), 0);
     assert_eq!(writer.end(4, true), 0);
-    until(|| read(&mut client, topic, true) == ["a"]);
+    wait_until(|| read(&mut client, topic, true) == ["a"]);
     assert_eq!(writer.commit_offset(3), 0, "though it has not added them");
 }
 
@@ -569,7 +564,7 @@ fn records_and_offsets_that_no_coordinator_will_end_are_aborted_by_their_leader(
     let (node, mut client, topic) = start_with(&SUSPICIOUS);
     let mut late = Writer::within(&node, topic, "late", 850);
     assert_eq!([late.send(11, "hangs"), late.commit_offset(3)], [0, 0]);
-    until(|| aborted_as_hanging(&node) == 2);
+    wait_until(|| aborted_as_hanging(&node) == 2);
     assert_eq!(committed(&mut client), (0, -1));
     assert_eq!(open_in(&mut client, "t"), []);
     assert_eq!(read(&mut client, topic, true), Vec::<String>::new());
@@ -626,7 +621,7 @@ fn an_old_transaction_stays_open_for_as_long_as_its_coordinator_has_it() {
         ..Writer::new(&node, topic, id)
     });
     // The controller's own broker has heard of the topic when it can tell of it.
-    until(|| {
+    wait_until(|| {
         node.connect().call(0, &producers_of("elsewhere")).topics[0].partitions[0].error_code == NOT_LEADER
     });
     slow.add_partition();
@@ -636,9 +631,9 @@ fn an_old_transaction_stays_open_for_as_long_as_its_coordinator_has_it() {
     late.topic = "elsewhere";
     for writer in [&mut slow, &mut late] {
         writer.client = leader.connect();
-        until(|| writer.send(11, "v") == 0);
+        wait_until(|| writer.send(11, "v") == 0);
     }
-    until(|| aborted_as_hanging(&leader) > 0);
+    wait_until(|| aborted_as_hanging(&leader) > 0);
     let open = open_in(&mut leader.connect(), "elsewhere");
     assert_eq!(open, [(slow.producer_id, "127.0.0.1".to_owned())]);
 }
@@ -678,7 +673,7 @@ fn a_transaction_takes_no_offset_of_a_copy_but_ends_what_it_began_before() {
     assert_eq!(early.send(12, "before"), 0);
     crate::copies::make_copy(&node, 1);
     assert_eq!(early.end(5, true), 0);
-    until(|| read(&mut client, topic_id, true) == ["before"]);
+    wait_until(|| read(&mut client, topic_id, true) == ["before"]);
 
     let mut late = Writer::new(&node, topic_id, "late");
     late.add_partition();

@@ -4,6 +4,7 @@ use std::net::{SocketAddr, TcpListener};
 
 use broker::format::InitialControllers;
 use model::{CLUSTER_METADATA, ErrorCode, Uuid};
+use testkit::wait_until;
 use wire::messages::add_raft_voter::{AddRaftVoterRequest, Listener};
 use wire::messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumRequestPartitionData, DescribeQuorumRequestTopicData,
@@ -14,7 +15,6 @@ use wire::messages::unregister_controller::UnregisterControllerRequest;
 use wire::messages::update_features::{FeatureUpdateKey, UpdateFeaturesRequest};
 use wire::messages::update_raft_voter::{KRaftVersionFeature, UpdateRaftVoterRequest};
 
-use crate::scrubbing::wait_until;
 use crate::support::{Client, Node, free_address, try_call};
 
 /// The quorum, once it is as it should be.

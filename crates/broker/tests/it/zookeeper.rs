@@ -8,6 +8,7 @@ use std::time::Duration;
 use broker::Broker;
 use broker::config::NodeConfig;
 use tempfile::TempDir;
+use testkit::wait_until;
 use wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasRequestEntryData, EntityData, OpData,
 };
@@ -15,7 +16,7 @@ use wire::messages::describe_client_quotas::DescribeClientQuotasRequest;
 use zookeeper_client::{Acl, Acls, Client, CreateMode, Permission};
 
 use crate::compaction::fetch;
-use crate::scrubbing::{fill, wait_until};
+use crate::scrubbing::fill;
 use crate::support::{Node, free_address, spawn_listening};
 
 const JAR: &str = "/usr/share/java/zookeeper.jar";

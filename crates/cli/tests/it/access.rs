@@ -2,7 +2,7 @@
 
 use std::io::{BufRead as _, BufReader};
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde_json::Value;
 use tempfile::TempDir;
@@ -93,15 +93,13 @@ impl Secured {
     /// Runs it until it ends with a code and says these words: a change takes a moment to arrive.
     #[track_caller]
     fn until(&self, who: &str, line: &str, code: i32, words: &str) -> Done {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
+        testkit::Poll::new(PATIENCE.as_secs(), 100).retry(|| {
             let done = self.run(who, line, "");
-            if done.code == code && (done.out.contains(words) || done.err.contains(words)) {
-                return done;
+            match done.code == code && (done.out.contains(words) || done.err.contains(words)) {
+                true => Ok(done),
+                false => Err(format!("{who}: {line}: {done:?}")),
             }
-            assert!(Instant::now() < deadline, "{who}: {line}: {done:?}");
-            std::thread::sleep(Duration::from_millis(100));
-        }
+        })
     }
 }
 

@@ -1,32 +1,21 @@
 //! `gracchus broker` and `gracchus cluster balance`, on three nodes.
 
 use std::io::{BufRead as _, BufReader};
-use std::time::{Duration, Instant};
 
 use serde_json::Value;
+use testkit::Poll;
 
 use crate::cluster::Cluster;
 use crate::gracchus::{Done, begin, free_port, run_connected};
 
-fn until(what: &str, mut holds: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    while !holds() {
-        assert!(Instant::now() < deadline, "never: {what}");
-        std::thread::sleep(Duration::from_millis(200));
-    }
-}
+const POLL: Poll = Poll::new(120, 200);
 
 /// Runs a command until it ends as wanted: the broker that it asks may lag, or be too slow for one look.
 fn until_it(on: &impl Fn(&str) -> Done, line: &str, is_wanted: impl Fn(&Done) -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    loop {
+    POLL.retry(|| {
         let done = on(line);
-        if is_wanted(&done) {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{line}: {done:?}");
-        std::thread::sleep(Duration::from_millis(200));
-    }
+        is_wanted(&done).then_some(()).ok_or(format!("{line}: {done:?}"))
+    });
 }
 
 /// One column of `broker list`; empty while the cluster cannot tell.
@@ -45,11 +34,11 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
         run_connected(&words, input)
     };
     let on = |line: &str| with(line, "");
-    until("three brokers", || column(&on, "state") == ["up"; 3]);
+    POLL.until("three brokers", || column(&on, "state") == ["up"; 3]);
     on("topic create two --partitions 6 --replication-factor 2").ok();
     on("topic create three --partitions 1 --replication-factor 3").ok();
     with("produce two", "kept\n").ok();
-    until("all replicas", || column(&on, "replicas") == [5; 3]);
+    POLL.until("all replicas", || column(&on, "replicas") == [5; 3]);
 
     until_it(&on, "broker drain 3 --plan", |done| {
         done.code == 0 && done.out.matches("broker 3 is draining").count() == 4
@@ -61,7 +50,7 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
     until_it(&on, "broker remove 3", |done| {
         done.code == 1 && done.err.contains("still hosts replicas of three-0;")
     });
-    until("the balancer says why", || {
+    POLL.until("the balancer says why", || {
         on("broker list").out.contains("three-0 on broker 3")
     });
 
@@ -70,14 +59,14 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
     until_it(&on, "broker drain 3", |done| {
         done.code == 0 && done.out.starts_with("broker 3 is empty")
     });
-    until("broker 3 is drained", || {
+    POLL.until("broker 3 is drained", || {
         column(&on, "state") == ["up", "up", "up,drained"]
     });
 
     // One that is stopped still does what it is asked for.
     on("cluster balance --stop").ok();
     on("broker drain 3 --cancel").ok();
-    until("a plan", || {
+    POLL.until("a plan", || {
         on("cluster balance --plan")
             .out
             .contains("replicas, broker 3 has 0")
@@ -85,23 +74,23 @@ fn a_broker_is_drained_or_says_why_not_gets_its_share_back_and_is_removed_when_d
     until_it(&on, "cluster balance", |done| {
         done.code == 0 && done.out == "the cluster is balanced\n"
     });
-    until("even replicas", || column(&on, "replicas") == [5; 3]);
+    POLL.until("even replicas", || column(&on, "replicas") == [5; 3]);
     on("cluster balance --resume").ok();
 
     // The balancer itself dies, and the next takes its replicas elsewhere.
     on("topic delete new").ok();
     until_it(&on, "cluster health", |done| done.code == 0);
     cluster.tell(&["kill", "1"]);
-    until("broker 1 is down", || {
+    POLL.until("broker 1 is down", || {
         column(&on, "state") == ["down", "up", "up"]
     });
     until_it(&on, "broker drain 1", |done| {
         done.code == 0 && done.out.starts_with("broker 1 is empty")
     });
-    until("it is removed", || {
+    POLL.until("it is removed", || {
         on("broker remove 1").out == "broker 1 removed\n"
     });
-    until("two brokers", || column(&on, "replicas") == [6, 6]);
+    POLL.until("two brokers", || column(&on, "replicas") == [6, 6]);
     until_it(&on, "consume two --from-beginning --until-end", |done| {
         done.code == 0 && done.out == "kept\n"
     });
@@ -115,20 +104,20 @@ fn a_broker_that_is_emptied_by_hand_stays_empty_until_the_balancer_is_resumed() 
         let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
         run_connected(&words, "")
     };
-    until("three brokers", || column(&on, "state") == ["up"; 3]);
+    POLL.until("three brokers", || column(&on, "state") == ["up"; 3]);
     on("topic create t --partitions 6 --replication-factor 2").ok();
     // The balancer has to have seen the first assignment. It measures as soon as it is enabled.
     let says = |words: &str| on("broker list").out.contains(words);
     on("cluster balance --stop").ok();
-    until("it stops", || says("is stopped"));
+    POLL.until("it stops", || says("is stopped"));
     let eager = "balancer.enable=true balancer.delay.ms=0 balancer.tolerance.replicas=1";
     on(&format!("config set --all-brokers {eager}")).ok();
-    until("it has measured", || says("has nothing to do"));
+    POLL.until("it has measured", || says("has nothing to do"));
     on("partition move t --to 1,2").ok();
-    until("it gives way", || says("is stopped"));
-    until("an empty broker", || column(&on, "replicas") == [6, 6, 0]);
+    POLL.until("it gives way", || says("is stopped"));
+    POLL.until("an empty broker", || column(&on, "replicas") == [6, 6, 0]);
     on("cluster balance --resume").ok();
-    until("it begins by itself", || column(&on, "replicas") == [4; 3]);
+    POLL.until("it begins by itself", || column(&on, "replicas") == [4; 3]);
 }
 
 #[test]
@@ -139,14 +128,14 @@ fn a_dead_broker_with_an_only_replica_is_emptied_by_what_its_drain_advises() {
         let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
         run_connected(&words, "kept\n")
     };
-    until("three brokers", || column(&on, "state") == ["up"; 3]);
+    POLL.until("three brokers", || column(&on, "state") == ["up"; 3]);
     let is_done = |done: &Done| done.code == 0;
     on("topic create solo --partitions 2 --replication-factor 1").ok();
     until_it(&on, "partition move solo:0 --to 3", is_done);
     until_it(&on, "partition move solo:1 --to 2", is_done);
     on("produce solo --partition 1").ok();
     cluster.tell(&["kill", "3"]);
-    until("broker 3 is down", || {
+    POLL.until("broker 3 is down", || {
         column(&on, "state") == ["up", "up", "down"]
     });
     until_it(&on, "broker drain 3", |done| {
@@ -168,7 +157,7 @@ fn a_drain_that_crawls_names_the_throttle_that_was_forgotten() {
         let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
         run_connected(&words, "kept\n")
     };
-    until("three brokers", || column(&on, "state") == ["up"; 3]);
+    POLL.until("three brokers", || column(&on, "state") == ["up"; 3]);
     on("topic create big --partitions 1 --replication-factor 1").ok();
     until_it(&on, "partition move big --to 3", |done| done.code == 0);
     on("perf produce big --records 5000 --size 1000").ok();
@@ -194,16 +183,16 @@ fn a_broker_that_is_listed_as_slow_keeps_its_replicas_and_leads_none() {
         let words: Vec<&str> = line.split(' ').chain(["-b", cluster.servers.as_str()]).collect();
         run_connected(&words, "")
     };
-    until("three brokers", || column(&on, "state") == ["up"; 3]);
+    POLL.until("three brokers", || column(&on, "state") == ["up"; 3]);
     on("topic create t --partitions 6 --replication-factor 3").ok();
-    until("all replicas", || column(&on, "replicas") == [6; 3]);
+    POLL.until("all replicas", || column(&on, "replicas") == [6; 3]);
     // As the balancer before this one would have left it.
     on("config set --all-brokers balancer.slow.brokers=2").ok();
-    until("others lead", || {
+    POLL.until("others lead", || {
         column(&on, "leaders").get(1).is_some_and(|led| *led == 0)
     });
-    until("it is shown", || {
+    POLL.until("it is shown", || {
         column(&on, "state").get(1).is_some_and(|it| *it == "up,slow")
     });
-    until("nothing has moved", || column(&on, "replicas") == [6; 3]);
+    POLL.until("nothing has moved", || column(&on, "replicas") == [6; 3]);
 }

@@ -27,11 +27,7 @@ pub(crate) struct Site {
 
 #[track_caller]
 pub(crate) fn until(holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(180);
-    while !holds() {
-        assert!(Instant::now() < deadline, "it does not come about");
-        std::thread::sleep(Duration::from_millis(200));
-    }
+    testkit::Poll::new(180, 200).until("the condition never held", holds);
 }
 
 impl Site {

@@ -1,15 +1,18 @@
 //! The command lines that the console shows with its plans: a shell runs each, and the tools print the types of `views`.
 
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use client::{Client, Producer, ProducerConfig, ProducerRecord};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 use test_cluster::TestCluster;
+use testkit::Poll;
 use tokio::runtime::Runtime;
 
 use crate::gracchus::{BINARY, Done, run_connected};
+
+/// Brokers hear of a change a moment after it is made.
+const POLL: Poll = Poll::new(60, 50);
 
 /// A name that a shell would run, and a tool would take for a flag.
 const ODD: &str = "-a 'b' $(false)\n*";
@@ -18,18 +21,6 @@ pub(crate) struct Desk {
     runtime: Runtime,
     client: Client,
     servers: String,
-}
-
-/// Brokers hear of a change a moment after it is made.
-fn soon<T>(mut attempt: impl FnMut() -> Result<T, String>) -> T {
-    let began = Instant::now();
-    loop {
-        match attempt() {
-            Ok(found) => return found,
-            Err(why) => assert!(began.elapsed() < Duration::from_secs(60), "{why}"),
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
 }
 
 impl Desk {
@@ -46,7 +37,7 @@ impl Desk {
     /// Plans a change, and has a shell do it.
     pub(crate) fn paste(&self, change: Value) {
         let change: views::Change = serde_json::from_value(change).unwrap();
-        soon(|| {
+        POLL.retry(|| {
             let plan = self.runtime.block_on(views::plan(&self.client, &change));
             let command = plan.map_err(|error| format!("{change:?}: {error}"))?.command;
             let script = format!("gracchus() {{ echo password | \"$BINARY\" \"$@\"; }}\n{command}");
@@ -65,7 +56,7 @@ impl Desk {
     }
 
     fn shows<T: DeserializeOwned>(&self, line: &[&str], is_wanted: impl Fn(&T) -> bool) -> T {
-        soon(|| {
+        POLL.retry(|| {
             let done = run_connected(
                 &[&line[..2], &["-o", "json", "-b", &self.servers], &line[2..]].concat(),
                 "",

@@ -3,7 +3,6 @@
 use std::fs::File;
 use std::path::PathBuf;
 use std::process::{Child, Command};
-use std::time::{Duration, Instant};
 
 use tempfile::TempDir;
 
@@ -128,15 +127,10 @@ impl Drop for Nodes {
 
 /// Looks until something holds; a look also says what it has found.
 fn until(mut look: impl FnMut() -> (bool, String)) {
-    let deadline = Instant::now() + Duration::from_secs(180);
-    loop {
+    testkit::Poll::new(180, 100).retry(|| {
         let (holds, found) = look();
-        if holds {
-            return;
-        }
-        assert!(Instant::now() < deadline, "{found}");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+        holds.then_some(()).ok_or(found)
+    });
 }
 
 fn is_done(done: &Done) -> bool {

@@ -58,11 +58,7 @@ fn text(file: &str) -> String {
 
 #[track_caller]
 fn until(holds: impl Fn() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    while !holds() {
-        assert!(Instant::now() < deadline, "it does not come about");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    testkit::Poll::new(120, 100).until("the condition never held", holds);
 }
 
 /// The file of a node whose controller is node 1, which is a broker too.

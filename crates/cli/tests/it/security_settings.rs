@@ -2,7 +2,6 @@
 
 use std::net::TcpListener;
 use std::process::Command;
-use std::time::{Duration, Instant};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -12,6 +11,7 @@ use rcgen::{
     KeyPair, RevokedCertParams, date_time_ymd,
 };
 use tempfile::TempDir;
+use testkit::Poll;
 
 use crate::gracchus::{BINARY, Dev, Done, run, run_connected};
 
@@ -151,14 +151,11 @@ fn run_as(node: &Dev, client: &str, arguments: &[&str]) -> Done {
 
 #[track_caller]
 fn until_refused(node: &Dev, client: &str) {
-    let deadline = Instant::now() + 3 * testkit::PATIENCE;
-    while !run_as(node, client, &["topic", "list"])
-        .err
-        .contains("authentication with")
-    {
-        assert!(Instant::now() < deadline, "{client} is still accepted");
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    Poll::new(60, 100).until(&format!("{client} is still accepted"), || {
+        run_as(node, client, &["topic", "list"])
+            .err
+            .contains("authentication with")
+    });
 }
 
 #[track_caller]

@@ -9,7 +9,7 @@ use identity::gssapi::{Client, Server};
 use security::ServerStep;
 use tempfile::TempDir;
 
-use crate::{converse, now_ms, settings, until};
+use crate::{POLL, converse, now_ms, settings};
 
 const CONF: &str = "java.security.krb5.conf";
 const KINDS: [&str; 4] = [
@@ -48,7 +48,7 @@ impl Kdc {
             kdc.admin(realm, "addprinc -pw trust krbtgt/ABROAD@HOME");
         }
         // The port may be taken between our look and the KDC's bind.
-        until("the KDC listens", || kdc.listen());
+        POLL.until("the KDC listens", || kdc.listen());
         Some(kdc)
     }
 
@@ -64,7 +64,7 @@ impl Kdc {
             .spawn();
         let process = self.process.insert(process.expect("the KDC starts"));
         let mut has_ended = false;
-        until("the KDC listens or ends", || {
+        POLL.until("the KDC listens or ends", || {
             has_ended = process.try_wait().is_ok_and(|it| it.is_some());
             // Who takes a connection may be another: a child of the other test that has our socket until it runs its program.
             has_ended || std::fs::read_to_string(&log).is_ok_and(|it| it.contains("commencing operation"))
@@ -255,7 +255,7 @@ fn tickets_are_kept_and_keys_can_be_replaced() {
     kdc.admin("HOME", "ktadd -k next kafka/host");
     std::fs::rename(kdc.path("next"), kdc.path("servers")).unwrap();
     let newcomer = kdc.client("alice", "keyTab", "clients");
-    until("the server has the new key", || {
+    POLL.until("the server has the new key", || {
         log_in(&newcomer, "host", &server).is_ok()
     });
     assert!(log_in(&client, "host", &server).is_err());

@@ -4,9 +4,12 @@ mod kerberos;
 mod oauth;
 mod provider;
 
-use std::time::{Duration, Instant, SystemTime};
+use std::time::SystemTime;
 
 use security::{Authenticated, ClientExchange, Refusal, ServerExchange, ServerStep};
+use testkit::Poll;
+
+const POLL: Poll = Poll::new(120, 20);
 
 /// Of two values for a key the later counts.
 fn settings<'a>(pairs: &'a [(&str, &str)]) -> impl Fn(&str) -> Option<String> + 'a {
@@ -18,14 +21,6 @@ fn now_ms() -> i64 {
         .elapsed()
         .expect("it is after 1970")
         .as_millis() as i64
-}
-
-fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let deadline = Instant::now() + Duration::from_secs(120);
-    while !is_so() {
-        assert!(Instant::now() < deadline, "never: {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
 }
 
 fn converse(

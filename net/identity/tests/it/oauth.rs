@@ -10,7 +10,7 @@ use security::{Authenticated, ServerStep};
 use serde_json::{Value, json};
 
 use crate::provider::{Provider, RSA_KEY, trust};
-use crate::{converse, now_ms, settings, until};
+use crate::{POLL, converse, now_ms, settings};
 
 const JWKS: &str = "sasl.oauthbearer.jwks.endpoint.url";
 const TOKENS: &str = "sasl.oauthbearer.token.endpoint.url";
@@ -290,7 +290,7 @@ fn an_unknown_key_brings_the_next_load_forward_but_not_each_time() {
         token("new", &claims()),
     );
     provider.answer("200 OK", &key_set("new"));
-    until("the new key is known", || show(&server, &new).is_ok());
+    POLL.until("the new key is known", || show(&server, &new).is_ok());
     assert!((0..200).all(|_| show(&server, &old).is_err()));
     assert!(provider.asked().len() < 20);
     assert!(provider.asked()[0].starts_with("GET /path?query HTTP/1.1\r\n"));
@@ -307,10 +307,10 @@ fn known_keys_outlast_the_provider_and_end_when_it_withdraws_them() {
     .unwrap();
     provider.answer("503 Down", "");
     let before = provider.asked().len();
-    until("loads have failed", || provider.asked().len() > before + 2);
+    POLL.until("loads have failed", || provider.asked().len() > before + 2);
     show(&server, &token).unwrap();
     provider.answer("200 OK", r#"{"keys":[]}"#);
-    until("the key is gone", || show(&server, &token).is_err());
+    POLL.until("the key is gone", || show(&server, &token).is_err());
 }
 
 #[test]
@@ -332,7 +332,7 @@ fn files_of_keys_and_of_tokens_are_read_again() {
     write("token", token("new", &claims()));
     log_in().unwrap_err();
     write("keys", key_set("new"));
-    until("the new key is known", || log_in().is_ok());
+    POLL.until("the new key is known", || log_in().is_ok());
 }
 
 #[test]

@@ -8,7 +8,7 @@ mod state;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use client::{
     Client, Consumer, ConsumerConfig, CreateMode, IsolationLevel, NewTopic, OffsetReset, OffsetSpec,
@@ -32,12 +32,8 @@ const STREAMS: (&str, &str) = ("group.protocol", "streams");
 type Settings<'a> = &'a [(&'a str, &'a str)];
 type Counts = KeyValue<String, i64>;
 
-fn eventually(what: &str, mut holds: impl FnMut() -> bool) {
-    let began = Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < PATIENCE, "it never came to pass that {what}");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+fn eventually(what: &str, holds: impl FnMut() -> bool) {
+    testkit::Poll::new(PATIENCE.as_secs(), 20).until(what, holds);
 }
 
 /// Whether each record goes through a repartition topic before it is counted.

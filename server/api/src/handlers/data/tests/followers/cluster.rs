@@ -161,11 +161,7 @@ pub(super) fn change_leader(leader: i32, isr: &[i32]) -> MetadataRecord {
 
 /// Waits until something holds.
 pub(super) fn until(what: &str, holds: impl Fn() -> bool) {
-    let began = std::time::Instant::now();
-    while !holds() {
-        assert!(began.elapsed() < PATIENCE, "it never came that {what}");
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    testkit::Poll::new(PATIENCE.as_secs(), 5).until(what, holds);
 }
 
 impl Node {
