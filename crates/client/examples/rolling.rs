@@ -1,7 +1,7 @@
 //! Writes numbered records at a steady pace, has two members of a group read them, and prints what it was told: ours
 //! among the clients of `cargo xtask rolling`. `rolling BOOTSTRAP TOPIC PARTITIONS PACE_MS` goes on until its input ends.
 //!
-//! The lines are explained in `testing/conformance/src/rolling/client.rs`.
+//! The lines are explained in `testing/faults/src/rolling/client.rs`.
 
 use std::collections::BTreeSet;
 use std::fmt::Display;

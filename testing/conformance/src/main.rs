@@ -4,45 +4,14 @@
 //! Nothing here links the broker: what is measured is what a user runs. `cargo xtask conformance` and
 //! `cargo xtask crash` build the binary and call this program.
 
-mod bench;
-mod chaos;
-mod coordination;
-mod counts;
-mod crash;
-mod crowds;
-mod dashboard;
-mod differ;
-mod ensemble;
-mod exactly_once;
-mod files;
-mod growth;
-mod import;
-mod interop;
-mod layout;
-mod mirror;
-mod mixed;
-mod moving;
-mod node;
-mod operations;
-mod program;
-mod raw;
-mod relay;
-mod requests;
-mod rolling;
-mod rounds;
-mod scenarios;
-mod script;
-mod scrub;
-mod security;
-mod suites;
-mod thinned;
-mod three;
-mod zookeeper;
-
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use benchmarks::{bench, counts, crowds, growth};
 use clap::{Parser, Subcommand};
+use faults::{chaos, crash, exactly_once, mirror, operations, rolling, scenarios, scrub, zookeeper};
+use harness::{coordination, ensemble};
+use suites::{clients, dashboard, differ, files, import, interop, mixed, moving, security};
 
 /// Judges a built `gracchus` from outside.
 #[derive(Parser)]
@@ -69,7 +38,7 @@ struct Arguments {
 #[derive(Subcommand)]
 enum Command {
     /// Run the suites of foreign clients and compare each test with what Apache Kafka scores.
-    Suites(suites::Options),
+    Suites(clients::Options),
     /// Kill the broker and cut its power under load, and check that nothing acknowledged is lost.
     Crash(crash::Options),
     /// The same for a cluster of three nodes, whose members and links fail under load.
@@ -163,7 +132,7 @@ fn main() -> ExitCode {
         }
     };
     let outcome = match &arguments.command {
-        Command::Suites(options) => suites::run(&arguments.binary, &arguments.work, options),
+        Command::Suites(options) => clients::run(&arguments.binary, &arguments.work, options),
         Command::Crash(options) => crash::run(&arguments.binary, &arguments.work, options),
         Command::Chaos(options) => chaos::run(&arguments.binary, &arguments.work, options),
         Command::Operations(options) => operations::run(&arguments.binary, &arguments.work, options),

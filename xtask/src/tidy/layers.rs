@@ -199,7 +199,12 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     ("testkit", &["wire"]),
-    ("conformance", &[]),
+    // These five test the built binary, and must not link any of its code.
+    ("harness", &[]),
+    ("suites", &["harness"]),
+    ("faults", &["harness"]),
+    ("benchmarks", &["harness"]),
+    ("conformance", &["harness", "suites", "faults", "benchmarks"]),
     ("counted", &["broker"]),
     (
         "features",

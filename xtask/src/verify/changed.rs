@@ -11,12 +11,13 @@ const BOOK: &str = "crates/cli/tests/it/book/mod.rs";
 const OF_ALL_PAGES: [&str; 3] = ["book::links::", "book::each_block", "book::commands_that"];
 
 /// The packages whose tests cover files outside them.
-const READERS: [(&str, &[&str]); 8] = [
+const READERS: [(&str, &[&str]); 9] = [
     ("console/src/api/", &["console", "views"]),
     ("core/wire-derive/", &["wire"]),
     ("deploy/", &["cli"]),
     ("docs/operations/metrics.md", &["broker"]),
     ("server/", &["broker"]),
+    ("testing/conformance/peers/", &["suites"]),
     ("tools/", &["cli"]),
     ("tests/golden/", &["storage", "broker", "log-dump", "cli"]),
     ("tests/released/", &["cli", "streams"]),

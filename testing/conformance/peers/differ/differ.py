@@ -3,7 +3,7 @@
 
     differ.py REFERENCE TESTED [--requests N] [--seed N] [--api NAME ..] [--known FILE]
 
-Each broker is HOST:PORT:SASL_PORT, with the settings of src/differ.rs.
+Each broker is HOST:PORT:SASL_PORT, with the settings of testing/suites/src/differ.rs.
 
 Requests are made up by the schema, at any version, mostly sensible and sometimes not, in episodes with topics and groups of
 their own. Every other episode follows one of `scenarios`. What each broker chooses for itself (ids, times, addresses, sizes) is left aside. Prints a line for each kind of

@@ -8,7 +8,7 @@ import org.apache.kafka.common.serialization.*;
 
 /**
  * Each kind of producer and consumer that Apache Kafka's clients have: Load BOOTSTRAP PARTITIONS NOTES.
- * What they do and note stands in ../../src/mixed/load.rs.
+ * What they do and note stands in testing/suites/src/mixed/load.rs.
  */
 public final class Load {
     static final List<String> TOPICS = List.of("java-plain", "java-idempotent", "java-transactional", "java-copied");

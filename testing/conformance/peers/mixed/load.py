@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Each kind of producer and consumer that librdkafka has: load.py BOOTSTRAP PARTITIONS NOTES
 
-What they do and note stands in ../../src/mixed/load.rs.
+What they do and note stands in testing/suites/src/mixed/load.rs.
 """
 import concurrent.futures, itertools, os, sys, threading, time, traceback
 

@@ -8,7 +8,7 @@ import org.apache.kafka.common.serialization.*;
 
 /**
  * Apache Kafka's own clients as their users have them, while the nodes of a cluster are restarted: BOOTSTRAP TOPIC PARTITIONS PACE_MS.
- * What the programs of this folder do and print stands in ../../src/rolling/client.rs.
+ * What the programs of this folder do and print stands in testing/faults/src/rolling/client.rs.
  */
 public final class Rolling {
     static final int MEMBERS = 2;

@@ -1,5 +1,5 @@
 // franz-go as its users have it, while the nodes of a cluster are restarted: BOOTSTRAP TOPIC PARTITIONS PACE_MS.
-// What the programs of this folder do and print stands in ../../src/rolling/client.rs.
+// What the programs of this folder do and print stands in testing/faults/src/rolling/client.rs.
 package main
 
 import (

@@ -1,0 +1,322 @@
+//! Three nodes that are brokers and controllers, each a process in a network namespace, on a disk of its own.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result, bail};
+use harness::coordination::Coordination;
+use harness::history::{Anomaly, Broken};
+use harness::node::Node;
+use rustix::process::Signal;
+
+use super::clocks::Clocks;
+use super::network::{Network, Peer};
+use super::throttle::Throttle;
+use crate::power::Image;
+
+/// As many as outlive one.
+pub(crate) const NODES: usize = 3;
+/// After so long without a heartbeat others lead what a broker led.
+pub(crate) const SESSION_MS: u64 = 3000;
+/// Between two heartbeats of a broker.
+pub(crate) const HEARTBEAT_MS: u64 = 700;
+
+const PORT: u16 = 9092;
+const CONTROLLER_PORT: u16 = 9093;
+/// Of each disk. Below a gibibyte there would be no journal.
+const MEBIBYTES: u32 = 2048;
+
+/// The nodes, their disks and links.
+pub(crate) struct Cluster {
+    throttles: Vec<Throttle>,
+    nodes: Vec<Node>,
+    clocks: Option<Clocks>,
+    disks: Vec<Image>,
+    /// On ZooKeeper, a node that is cut off from clients is cut off from the ensemble too; that never loses power.
+    coordination: Coordination,
+    pub(crate) network: Network,
+    /// Nodes that stand still.
+    paused: Vec<usize>,
+    /// Nodes that ended by themselves.
+    ended: Vec<Broken>,
+    /// Nodes whose disk may have lost something by other means than power.
+    pub(crate) damaged: Vec<usize>,
+    // Last, so that it is removed last.
+    home: PathBuf,
+}
+
+impl Cluster {
+    /// Makes the disks under `home`, formats the nodes and starts them. `settings` are lines of server.properties.
+    pub(crate) fn start(
+        binary: &Path,
+        home: &Path,
+        settings: &[&str],
+        clocks: Option<Clocks>,
+    ) -> Result<Cluster> {
+        let network = Network::create(home)?;
+        let mut cluster = Cluster {
+            clocks,
+            throttles: Vec::new(),
+            coordination: Coordination::by_way_of(&network.address(Peer::Clients))?,
+            network,
+            nodes: Vec::new(),
+            disks: Vec::new(),
+            paused: Vec::new(),
+            ended: Vec::new(),
+            damaged: Vec::new(),
+            home: home.to_owned(),
+        };
+        for number in 0..NODES {
+            let dir = cluster.home.join(format!("node-{}", number + 1));
+            let disk = Image::create(&dir, MEBIBYTES)?;
+            let own = settings_of(&cluster.network, number);
+            let own: Vec<&str> = own.iter().map(String::as_str).collect();
+            let id = u32::try_from(number + 1)?;
+            let data = disk.mount_point().join("data");
+            let node = Node::with_id(id, binary, &dir, &data, &[&own, settings].concat())?;
+            cluster.coordination.prepare(&node, &[])?;
+            let mut words = cluster.network.inside(number);
+            words.extend(cluster.clocks.iter().flat_map(|clocks| clocks.words(number)));
+            cluster.nodes.push(node.under(words));
+            cluster.disks.push(disk);
+        }
+        match cluster.start_missing()?.first() {
+            Some(broken) => bail!("the cluster does not start: {broken}"),
+            None => Ok(cluster),
+        }
+    }
+
+    /// The addresses clients start with.
+    pub(crate) fn bootstrap(&self) -> String {
+        let address = |number| format!("{}:{PORT}", self.network.address(Peer::Node(number)));
+        (0..NODES).map(address).collect::<Vec<_>>().join(",")
+    }
+
+    fn node(&mut self, number: usize) -> Result<&mut Node> {
+        self.nodes.get_mut(number).context("no such node")
+    }
+
+    fn disk(&self, number: usize) -> Result<&Image> {
+        self.disks.get(number).context("no such disk")
+    }
+
+    /// The data directory of a node.
+    pub(crate) fn data(&self, number: usize) -> Result<PathBuf> {
+        Ok(self.disk(number)?.mount_point().join("data"))
+    }
+
+    /// The data directories of all nodes.
+    pub(crate) fn data_of_all(&self) -> Result<Vec<PathBuf>> {
+        (0..NODES).map(|number| self.data(number)).collect()
+    }
+
+    /// SIGKILL.
+    pub(crate) fn kill(&mut self, numbers: &[usize]) -> Result<()> {
+        numbers.iter().try_for_each(|number| self.node(*number)?.kill())
+    }
+
+    /// Has nodes stop in order, one after the other.
+    pub(crate) fn stop(&mut self, numbers: &[usize]) -> Result<()> {
+        for number in numbers {
+            let status = self.node(*number)?.stop()?;
+            anyhow::ensure!(status.success(), "node {} stopped with {status}", number + 1);
+        }
+        Ok(())
+    }
+
+    /// The power of all these nodes goes at one moment: none says anything after another lost it.
+    pub(crate) fn cut_power(&mut self, numbers: &[usize]) -> Result<()> {
+        for number in numbers {
+            self.node(*number)?.signal(Signal::STOP)?;
+        }
+        for number in numbers {
+            self.disk(*number)?.cut(None)?;
+        }
+        for number in numbers {
+            self.node(*number)?.kill()?;
+            self.disk(*number)?.remount()?;
+        }
+        Ok(())
+    }
+
+    /// Nodes stand still, and their connections stay.
+    pub(crate) fn pause(&mut self, number: usize) -> Result<()> {
+        self.paused.push(number);
+        self.node(number)?.signal(Signal::STOP)
+    }
+
+    /// Leaves no room on the disk of a node.
+    pub(crate) fn fill_disk(&mut self, number: usize) -> Result<()> {
+        self.disk(number)?.fill(0)
+    }
+
+    /// Lets the disk of a node take so many writes a second.
+    pub(crate) fn slow_disk(&mut self, number: usize, writes: u32) -> Result<()> {
+        let pid = self.node(number)?.pid().context("the node runs")?;
+        let throttle = Throttle::set(
+            &self.network.name(),
+            pid,
+            self.disk(number)?.mount_point(),
+            writes,
+        )?;
+        self.throttles.push(throttle);
+        Ok(())
+    }
+
+    /// Has the calendar clock of a node jump.
+    pub(crate) fn skew_clock(&mut self, number: usize, seconds: i64) -> Result<()> {
+        let pid = self.node(number)?.pid().context("the node runs")?;
+        let is_loaded = std::fs::read_to_string(format!("/proc/{pid}/maps"))?.contains("libfaketime");
+        let clocks = self.clocks.as_ref().filter(|_| is_loaded);
+        clocks
+            .context("a static binary takes no libfaketime: say --skewed-clocks 0")?
+            .skew(number, seconds)
+    }
+
+    /// How much each node has logged.
+    pub(crate) fn logged(&self) -> Result<Vec<usize>> {
+        let length = |node: &Node| Ok(usize::try_from(node.log().metadata()?.len())?);
+        self.nodes.iter().map(length).collect()
+    }
+
+    /// When the present controller began, in milliseconds since 1970, if that was after so much was logged: it gives every
+    /// broker a whole session first.
+    pub(crate) fn controller_began_ms(&self, logged: &[usize], now_ms: u64) -> Result<Option<u64>> {
+        let mut latest = None;
+        for (node, logged) in self.nodes.iter().zip(logged) {
+            let log = std::fs::read(node.log())?;
+            let began = String::from_utf8_lossy(log.get(*logged..).unwrap_or_default())
+                .lines()
+                .filter(|line| line.contains("this node is the active controller"))
+                .filter_map(ms_of_day)
+                .next_back();
+            let ago = began.map(|began| (now_ms % DAY_MS + DAY_MS - began) % DAY_MS);
+            latest = latest.max(ago.map(|ago| now_ms - ago));
+        }
+        Ok(latest)
+    }
+
+    /// Undoes all that failed, and waits until every node serves. Tells of nodes that ended by themselves.
+    pub(crate) fn mend(&mut self) -> Result<Vec<Broken>> {
+        self.network.heal()?;
+        for number in std::mem::take(&mut self.paused) {
+            if self.node(number)?.is_running() {
+                self.node(number)?.signal(Signal::CONT)?;
+            }
+        }
+        self.disks.iter().try_for_each(Image::make_room)?;
+        self.throttles.clear();
+        self.clocks.iter().try_for_each(Clocks::set_right)?;
+        let mut broken = self.start_missing()?;
+        broken.append(&mut self.ended);
+        Ok(broken)
+    }
+
+    /// Stops a node in order and starts it again. What goes wrong on the way is told by the next [`Cluster::mend`].
+    pub(crate) fn restart(&mut self, number: usize) -> Result<()> {
+        self.stop(&[number])?;
+        self.ended = self.mend()?;
+        Ok(())
+    }
+
+    /// Has nodes that do not run work for a while with a scrubber that begins at once, and stops them again.
+    pub(crate) fn scrub(&mut self) -> Result<Vec<Broken>> {
+        for node in &self.nodes {
+            let file = std::fs::read_to_string(node.properties())?;
+            std::fs::write(
+                node.properties(),
+                file + &crate::scrub::SETTINGS.join("\n") + "\n",
+            )?;
+        }
+        let broken = self.mend()?;
+        std::thread::sleep(std::time::Duration::from_secs(10));
+        self.stop(&[0, 1, 2])?;
+        Ok(broken)
+    }
+
+    pub(crate) fn is_running(&mut self, number: usize) -> bool {
+        self.nodes.get_mut(number).is_some_and(Node::is_running)
+    }
+
+    /// Starts the nodes that do not run, without waiting for them.
+    pub(crate) fn launch_missing(&mut self) -> Result<()> {
+        for node in self.nodes.iter_mut() {
+            if node.is_running() {
+                continue;
+            }
+            if node.pid().is_some() {
+                self.ended.push(Broken {
+                    anomaly: Anomaly::Ended,
+                    what: format!("see the end of {}", node.log().display()),
+                });
+            }
+            node.launch()?;
+        }
+        Ok(())
+    }
+
+    /// Starts the nodes that do not run, and waits until all serve. Tells of those that do not; who has damaged files may refuse
+    /// them, which neither a panic nor a start without an end is, and gets an empty disk.
+    fn start_missing(&mut self) -> Result<Vec<Broken>> {
+        self.launch_missing()?;
+        let mut broken = Vec::new();
+        let damaged = std::mem::take(&mut self.damaged);
+        for number in 0..NODES {
+            let Err(why) = self.node(number)?.wait_until_serving() else {
+                continue;
+            };
+            let what = format!("node {} does not serve: {why:#}", number + 1);
+            if damaged.contains(&number) && self.node(number)?.has_refused()? {
+                println!("  {what}; it gets an empty disk");
+                std::fs::remove_dir_all(self.data(number)?)?;
+                self.coordination.prepare(&self.nodes[number], &[])?;
+                self.node(number)?.start()?;
+            } else {
+                broken.push(Broken {
+                    anomaly: Anomaly::NotServing,
+                    what,
+                });
+            }
+        }
+        Ok(broken)
+    }
+}
+
+const DAY_MS: u64 = 86_400_000;
+
+/// The time of a line that begins as `2026-12-17T21:30:00.000`.
+fn ms_of_day(line: &str) -> Option<u64> {
+    let part = |from: usize, to: usize| line.get(from..to)?.parse::<u64>().ok();
+    let (hours, minutes) = (part(11, 13)?, part(14, 16)?);
+    Some(((hours * 60 + minutes) * 60 + part(17, 19)?) * 1000 + part(20, 23)?)
+}
+
+/// What a node has to know of itself and the others. Times are a third of the defaults: a round is mostly waiting for them.
+fn settings_of(network: &Network, number: usize) -> [String; 5] {
+    let controller = |number| format!("{}:{CONTROLLER_PORT}", network.address(Peer::Node(number)));
+    let voters: Vec<String> = (0..NODES)
+        .map(|number| format!("{}@{}", number + 1, controller(number)))
+        .collect();
+    let own = format!("PLAINTEXT://{}:{PORT}", network.address(Peer::Node(number)));
+    [
+        format!("controller.quorum.voters={}", voters.join(",")),
+        format!("listeners={own},CONTROLLER://{}", controller(number)),
+        format!("advertised.listeners={own}\ndefault.replication.factor=3\nmin.insync.replicas=2"),
+        "offsets.topic.replication.factor=3\noffsets.topic.num.partitions=5".to_owned(),
+        format!(
+            "broker.heartbeat.interval.ms={HEARTBEAT_MS}\nbroker.session.timeout.ms={SESSION_MS}\nreplica.lag.time.max.ms=10000\n\
+             leader.imbalance.check.interval.seconds=10\nauto.create.topics.enable=false"
+        ),
+    ]
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_of_the_log_tells_its_time() {
+        let line = "2026-12-17T21:30:05.012345Z  INFO this node is the active controller, in epoch 3";
+        assert_eq!(ms_of_day(line), Some(77_405_012));
+        assert_eq!(ms_of_day("error: port 9092 is in use"), None);
+    }
+}

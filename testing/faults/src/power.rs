@@ -1,0 +1,108 @@
+//! Power cuts without a power switch: a file system in a file, told to stop.
+//!
+//! The shutdown call of ext4 and XFS (`FS_IOC_SHUTDOWN`, without flushing the journal) makes the file system forget
+//! everything that was not synced, as a power cut does. It does not tear sectors; the simulated disk does that.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::Result;
+use harness::program::Printed as _;
+
+/// The call, from Python's standard library: no crate offers it without `unsafe`. The process is stopped in the same
+/// breath: a machine without power acknowledges nothing, but a broker that lives on for some milliseconds would, and
+/// the kernel tells a sync that this call overtakes now and then that all is well (seen in 1 of 100 cuts with a plain
+/// loop of write, fdatasync and note).
+const SHUTDOWN: &str = "import fcntl,os,signal,struct,sys\n\
+    folder = os.open(sys.argv[1], os.O_RDONLY)\n\
+    if len(sys.argv) > 2: os.kill(int(sys.argv[2]), signal.SIGSTOP)\n\
+    fcntl.ioctl(folder, 0x8004587d, struct.pack('I', 2))";
+
+/// Ever smaller files, as many as there is room for, but for one that keeps the place of what is to be left.
+const FILL: &str = "mkdir \"$0\" && cd \"$0\" || exit; [ $1 = 0 ] || fallocate -l $1M left || exit\n\
+    i=0; size=1073741824; while [ $size -ge 4096 ]; do\n\
+    fallocate -l $size $i || size=$((size / 4)); i=$((i + 1)); done; rm -f left";
+const FILLER: &str = "filler";
+
+/// A mounted ext4 file system in a file.
+pub(crate) struct Image {
+    file: PathBuf,
+    mount_point: PathBuf,
+}
+
+impl Image {
+    /// Makes and mounts an image of that many MiB under `dir`.
+    pub(crate) fn create(dir: &Path, mebibytes: u32) -> Result<Image> {
+        let image = Image {
+            file: dir.join("disk.img"),
+            mount_point: dir.join("mnt"),
+        };
+        std::fs::create_dir_all(&image.mount_point)?;
+        Command::new("truncate")
+            .arg(format!("-s{mebibytes}M"))
+            .arg(&image.file)
+            .printed()?;
+        Command::new("mkfs.ext4")
+            .args(["-q", "-F"])
+            .arg(&image.file)
+            .printed()?;
+        image.mount()?;
+        Ok(image)
+    }
+
+    /// Unmounts the image under `dir`, if there is one.
+    pub(crate) fn release(dir: &Path) {
+        drop(Image {
+            file: dir.join("disk.img"),
+            mount_point: dir.join("mnt"),
+        });
+    }
+
+    /// Where the file system is.
+    pub(crate) fn mount_point(&self) -> &Path {
+        &self.mount_point
+    }
+
+    fn mount(&self) -> Result<()> {
+        let mut mount = Command::new("mount");
+        mount.args(["-o", "loop"]).args([&self.file, &self.mount_point]);
+        mount.printed().map(drop)
+    }
+
+    /// The power goes: the process, if there is one, says no more, later writes fail, and nothing that was not synced
+    /// will be there again.
+    pub(crate) fn cut(&self, process: Option<u32>) -> Result<()> {
+        let mut cut = Command::new("python3");
+        cut.args(["-c", SHUTDOWN]).arg(&self.mount_point);
+        cut.args(process.map(|pid| pid.to_string())).printed().map(drop)
+    }
+
+    /// Leaves so many MiB of room.
+    pub(crate) fn fill(&self, left: u32) -> Result<()> {
+        let mut fill = Command::new("sh");
+        fill.args(["-c", FILL]).arg(self.mount_point.join(FILLER));
+        fill.arg(left.to_string()).printed().map(drop)
+    }
+
+    /// Undoes that, if it was done.
+    pub(crate) fn make_room(&self) -> Result<()> {
+        let filler = self.mount_point.join(FILLER);
+        if filler.exists() {
+            std::fs::remove_dir_all(filler)?;
+        }
+        Ok(())
+    }
+
+    /// The power comes back. Nobody may have files open there.
+    pub(crate) fn remount(&self) -> Result<()> {
+        Command::new("umount").arg(&self.mount_point).printed()?;
+        self.mount()
+    }
+}
+
+impl Drop for Image {
+    fn drop(&mut self) {
+        // Lazily: a broker that could not be judged may still have files open.
+        let _ = Command::new("umount").arg("-l").arg(&self.mount_point).printed();
+    }
+}

@@ -1,0 +1,23 @@
+//! What the suites, fault campaigns and benchmarks share: nodes, clusters, ZooKeeper, raw requests and checked workloads.
+//!
+//! It must not link any Gracchus code: it runs the binary that a user runs.
+
+pub mod coordination;
+pub mod ensemble;
+pub mod history;
+pub mod layout;
+pub mod load;
+pub mod node;
+pub mod peers;
+pub mod program;
+pub mod random;
+pub mod raw;
+pub mod relay;
+pub mod replicas;
+pub mod requests;
+pub mod rounds;
+pub mod script;
+pub mod thinned;
+pub mod three;
+pub mod time;
+pub mod tls;

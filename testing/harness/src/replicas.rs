@@ -1,0 +1,80 @@
+//! Whether the brokers hold the same bytes of every partition when all has come to rest.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+
+use crate::history::{Anomaly, Broken};
+use crate::node::files_of;
+
+/// Every partition of which one of these data directories holds something else than the first, no broker running.
+pub fn compare(folders: &[PathBuf]) -> Result<Vec<Broken>> {
+    let mut names = BTreeSet::new();
+    for folder in folders {
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            let name = entry.file_name().to_string_lossy().into_owned();
+            // What is not committed of the metadata may differ.
+            if entry.file_type()?.is_dir() && name != "__cluster_metadata-0" {
+                names.insert(name);
+            }
+        }
+    }
+    let mut broken = Vec::new();
+    for name in names {
+        let logs = folders
+            .iter()
+            .map(|folder| records(&folder.join(&name)))
+            .collect::<Result<Vec<_>>>()?;
+        let same = |log: &Vec<u8>| logs.first().is_none_or(|first| first == log);
+        if !logs.iter().all(same) {
+            let lengths: Vec<usize> = logs.iter().map(Vec::len).collect();
+            let what = format!("{name} differs between brokers, which hold {lengths:?} bytes of it");
+            broken.push(Broken {
+                anomaly: Anomaly::Replicas,
+                what,
+            });
+        }
+    }
+    Ok(broken)
+}
+
+/// The content of all segments, one after the other: they may begin at other offsets elsewhere.
+pub fn records(folder: &Path) -> Result<Vec<u8>> {
+    let mut all = Vec::new();
+    if folder.exists() {
+        for segment in files_of(folder, &["log"])? {
+            all.extend(fs::read(segment)?);
+        }
+    }
+    Ok(all)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_same_bytes_may_lie_in_other_segments() {
+        let folder = tempfile::tempdir().unwrap();
+        let write = |broker: &str, segment: &str, bytes: &str| {
+            let partition = folder.path().join(broker).join("t-0");
+            fs::create_dir_all(&partition).unwrap();
+            fs::write(partition.join(segment), bytes).unwrap();
+        };
+        let compared = || {
+            compare(&["a", "b"].map(|broker| folder.path().join(broker)))
+                .unwrap()
+                .len()
+        };
+        write("a", "0.log", "one, two");
+        write("b", "0.log", "one, ");
+        assert_eq!(compared(), 1);
+        write("b", "5.log", "two");
+        assert_eq!(compared(), 0);
+        write("b", "5.log", "tw0");
+        assert_eq!(compared(), 1);
+    }
+}

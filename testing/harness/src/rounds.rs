@@ -1,0 +1,51 @@
+//! The file in which a campaign keeps its rounds, so that it goes on where it stopped: a line each, behind the build it is of.
+
+use std::fs::{self, OpenOptions};
+use std::io::Write as _;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context as _, Result};
+
+/// Where a campaign starts.
+pub enum Start {
+    /// After the rounds that this build has finished.
+    Resume,
+    /// At the first round.
+    Over,
+}
+
+/// The lines of one build.
+pub struct Rounds {
+    path: PathBuf,
+    build: String,
+}
+
+impl Rounds {
+    /// Also returns the lines that earlier runs of the same binary have appended, unless `start` discards them.
+    pub fn open(path: &Path, binary: &Path, start: Start) -> Result<(Rounds, Vec<String>)> {
+        if matches!(start, Start::Over) && path.exists() {
+            fs::remove_file(path)?;
+        }
+        let (path, build) = (path.to_owned(), build_of(binary)?);
+        let text = fs::read_to_string(&path).unwrap_or_default();
+        let own = text
+            .lines()
+            .filter_map(|line| line.strip_prefix(&build)?.strip_prefix('\t'));
+        let earlier = own.map(str::to_owned).collect();
+        Ok((Rounds { path, build }, earlier))
+    }
+
+    pub fn append(&self, line: &str) -> Result<()> {
+        let mut file = OpenOptions::new().create(true).append(true).open(&self.path)?;
+        Ok(writeln!(file, "{}\t{line}", self.build)?)
+    }
+}
+
+/// What tells one build of a binary from another: its size and its time.
+fn build_of(binary: &Path) -> Result<String> {
+    let meta = binary
+        .metadata()
+        .with_context(|| format!("no binary at {}", binary.display()))?;
+    let built = meta.modified()?.duration_since(std::time::UNIX_EPOCH)?.as_secs();
+    Ok(format!("{}-{built}", meta.len()))
+}

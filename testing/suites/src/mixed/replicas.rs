@@ -1,0 +1,141 @@
+//! Replicas move between the kinds by `kafka-reassign-partitions`, and hold the same bytes wherever they are.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use anyhow::{Context as _, Result, ensure};
+use harness::layout::Partition;
+use harness::replicas::records;
+use serde_json::{Value, json};
+
+use super::cluster::{Cluster, Kind, at_length};
+
+const TOOL: &str = "kafka-reassign-partitions";
+
+/// The kinds take turns in each list of replicas, so that the next after a leader is of the other kind.
+fn alternating(index: i32) -> [i32; 3] {
+    let first = if index % 2 == 0 { Kind::Theirs } else { Kind::Ours };
+    let node = |kind: Kind, step: i32| kind.ids()[0] + (index / 2 + step) % 3;
+    [node(first, 0), node(first.other(), 1), node(first, 2)]
+}
+
+/// Spreads every partition over both kinds.
+pub(super) fn spread(cluster: &mut Cluster) -> Result<()> {
+    let row =
+        |it: &Partition| json!({"topic": it.topic, "partition": it.index, "replicas": alternating(it.index)});
+    let rows: Vec<Value> = cluster.wait_until_whole()?.iter().map(row).collect();
+    execute(cluster, &json!({"version": 1, "partitions": rows}).to_string())?;
+    let all = cluster.elect_preferred()?;
+    let astray = all.iter().find(|it| it.replicas != alternating(it.index));
+    ensure!(astray.is_none(), "the plan is done, and there is {astray:?}");
+    Ok(())
+}
+
+/// Moves every partition to the nodes of a kind, as the tool proposes it.
+pub(super) fn gather(cluster: &mut Cluster, kind: Kind) -> Result<()> {
+    let topics: BTreeSet<String> = cluster
+        .wait_until_whole()?
+        .into_iter()
+        .map(|it| it.topic)
+        .collect();
+    let topics: Vec<Value> = topics.iter().map(|topic| json!({"topic": topic})).collect();
+    let file = cluster.home.join("topics.json");
+    fs::write(&file, json!({"version": 1, "topics": topics}).to_string())?;
+    let brokers = kind.ids().map(|id| id.to_string()).join(",");
+    let words = format!(
+        "--generate --topics-to-move-json-file {} --broker-list {brokers}",
+        file.display()
+    );
+    let printed = at_length(|| cluster.tool(TOOL, &words))?;
+    let mut behind = printed.lines().skip_while(|line| !line.starts_with("Proposed"));
+    execute(
+        cluster,
+        behind
+            .find(|line| line.starts_with('{'))
+            .context("the tool proposes nothing")?,
+    )?;
+    let all = cluster.wait_until_whole()?;
+    let astray = all
+        .iter()
+        .find(|it| it.replicas.iter().any(|id| Kind::of(*id) != kind));
+    ensure!(astray.is_none(), "the plan is done, and there is {astray:?}");
+    Ok(())
+}
+
+/// With a throttle, which the tool sets on brokers of both kinds and takes back.
+fn execute(cluster: &Cluster, plan: &str) -> Result<()> {
+    let file = cluster.home.join("plan.json");
+    fs::write(&file, plan)?;
+    let run = |words| {
+        cluster.tool(
+            TOOL,
+            &format!("--reassignment-json-file {} {words}", file.display()),
+        )
+    };
+    let printed = at_length(|| run("--execute --additional --throttle 50000000"))?;
+    ensure!(
+        printed.contains("Successfully started"),
+        "--execute says {printed}"
+    );
+    at_length(|| {
+        let printed = run("--verify")?;
+        let is_done = printed.matches("is completed").count() == plan.matches("\"partition\"").count();
+        ensure!(
+            is_done && printed.contains("Clearing broker-level throttles"),
+            "--verify says {printed}"
+        );
+        Ok(())
+    })
+}
+
+/// All that the leader of a partition holds now, each replica comes to hold; how many bytes that is.
+pub(super) fn compare(cluster: &mut Cluster) -> Result<usize> {
+    let mut bytes = 0;
+    for partition in cluster.wait_until_whole()? {
+        bytes += at_length(|| compare_one(cluster, &partition))?;
+    }
+    Ok(bytes)
+}
+
+/// The same for one partition, at once. One that is written meanwhile may differ.
+pub(super) fn compare_one(cluster: &Cluster, partition: &Partition) -> Result<usize> {
+    let copy = |id: i32| records(&cluster.data(id).join(partition.name()));
+    let before = copy(partition.leader)?;
+    let copies = partition
+        .replicas
+        .iter()
+        .map(|id| copy(*id))
+        .collect::<Result<Vec<_>>>()?;
+    let after = copy(partition.leader)?;
+    ensure!(
+        copies
+            .iter()
+            .all(|it| it.starts_with(&before) && after.starts_with(it)),
+        "the replicas of {partition:?} differ; they hold {:?} bytes",
+        copies.iter().map(Vec::len).collect::<Vec<_>>()
+    );
+    Ok(before.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_node_leads_one_of_six_partitions_before_one_of_the_other_kind() {
+        let lists: Vec<[i32; 3]> = (0..6).map(alternating).collect();
+        assert!(
+            lists
+                .iter()
+                .map(|it| it[0])
+                .collect::<BTreeSet<_>>()
+                .into_iter()
+                .eq(1..=6)
+        );
+        assert!(
+            lists
+                .iter()
+                .all(|it| Kind::of(it[0]) != Kind::of(it[1]) && it[0] != it[2])
+        );
+    }
+}
