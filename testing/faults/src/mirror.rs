@@ -12,14 +12,13 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::{Args, ValueEnum};
-use harness::layout;
+use harness::cluster::{Cluster, IDS};
 use harness::node::fresh_dir;
 use harness::peers::KAFKA_NODE;
 use harness::program::Owned;
 use harness::random::Random;
 use harness::script::Script;
-use harness::three::Three;
-use harness::time::patiently;
+use harness::time::retry;
 
 /// How much, and from whom.
 #[derive(Args)]
@@ -85,8 +84,8 @@ struct Campaign<'c> {
     mirror: Option<Owned>,
     writer: Script,
     judge: Script,
-    source: Three,
-    target: Three,
+    source: Cluster,
+    target: Cluster,
     binary: &'c Path,
     home: PathBuf,
     random: Random,
@@ -123,8 +122,8 @@ impl<'c> Campaign<'c> {
             Maker::Kafka => Path::new(KAFKA_NODE),
             Maker::Gracchus => binary,
         };
-        let source = Three::start(theirs, &home.join("source"), &[SETTINGS])?;
-        let target = Three::start(binary, &home.join("target"), &[SETTINGS, "min.insync.replicas=2"])?;
+        let source = Cluster::start_with(binary, &home.join("source"), 1, [theirs; 3], &[], &[SETTINGS])?;
+        let target = Cluster::start(binary, &home.join("target"), &[SETTINGS, "min.insync.replicas=2"])?;
         let mut write = Script::command("mirror/write.py");
         let mut judge = Script::command("mirror/judge.py");
         write.args([&source.bootstrap(), COPIES[0]]);
@@ -200,7 +199,7 @@ impl<'c> Campaign<'c> {
 
     fn strike(&mut self, victim: Victim) -> Result<()> {
         self.killed.push(victim);
-        let three = match victim {
+        let cluster = match victim {
             Victim::Source => &mut self.source,
             Victim::Target => &mut self.target,
             Victim::Mirror => {
@@ -210,7 +209,7 @@ impl<'c> Campaign<'c> {
                 return self.start_mirror();
             }
         };
-        let node = three.node(self.random.below(3))?;
+        let node = cluster.node(self.random.of(&IDS))?;
         ensure!(
             node.is_running(),
             "a node has ended by itself: {}",
@@ -288,14 +287,10 @@ impl<'c> Campaign<'c> {
     }
 
     fn wait_until_whole(&mut self) -> Result<()> {
-        for three in [&mut self.source, &mut self.target] {
-            (0..3).try_for_each(|number| three.node(number)?.wait_until_serving())?;
-            for address in three.bootstrap().split(',') {
-                patiently(PATIENCE, LOOK, || {
-                    let all = layout::partitions(address, None)?;
-                    let lacking = all.iter().find(|it| !it.is_whole());
-                    lacking.map_or(Ok(()), |it| bail!("{address} has {it:?}"))
-                })?;
+        for cluster in [&mut self.source, &mut self.target] {
+            cluster.wait_until_serving()?;
+            for id in IDS {
+                retry(PATIENCE, LOOK, || cluster.check_in_sync(id))?;
             }
         }
         Ok(())

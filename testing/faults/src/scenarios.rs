@@ -4,17 +4,16 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command};
+use std::process::Command;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result};
 use clap::Args;
+use harness::cluster::{Cluster, IDS};
 use harness::node::fresh_dir;
+use harness::program::Owned;
 use harness::random::Random;
-use harness::three::Three;
-
-use crate::rolling::wait_until_whole;
 
 /// Which tests, on what, and for how long.
 #[derive(Args)]
@@ -74,21 +73,9 @@ impl Tally {
     }
 }
 
-/// The test binary at work; ended when this is dropped.
-struct Run(Child);
-
-impl Drop for Run {
-    fn drop(&mut self) {
-        // It has mostly ended by itself.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 struct Campaign<'a> {
-    binary: &'a Path,
     options: &'a Options,
-    three: Three,
+    cluster: Cluster,
     random: Random,
     next_kill: Instant,
 }
@@ -98,15 +85,14 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     let whose = if options.kafka { "kafka" } else { "gracchus" };
     let home = fresh_dir(&work.join(format!("scenarios-{whose}")))?;
     let settings: Vec<&str> = SETTINGS.lines().filter(|line| !line.starts_with('#')).collect();
-    let three = match options.kafka {
-        true => Three::start_kafka(&home, &settings)?,
-        false => Three::start(binary, &home, &settings)?,
+    let cluster = match options.kafka {
+        true => Cluster::start_kafka(binary, &home, &settings)?,
+        false => Cluster::start(binary, &home, &settings)?,
     };
     let began = Instant::now();
     let mut campaign = Campaign {
-        binary,
         options,
-        three,
+        cluster,
         random: Random(options.seed),
         next_kill: began + Duration::from_secs(5),
     };
@@ -142,11 +128,11 @@ impl Campaign<'_> {
                 SIDE_BY_SIDE,
             ])
             .args(&self.options.only)
-            .env("SCENARIOS_BOOTSTRAP", self.three.bootstrap())
+            .env("SCENARIOS_BOOTSTRAP", self.cluster.bootstrap())
             .env("SCENARIOS_SCALE", self.options.scale.to_string())
             .stderr(output.try_clone()?)
             .stdout(output);
-        let mut run = Run(tests.spawn().context("the tests do not start; see --tests")?);
+        let mut run = Owned(tests.spawn().context("the tests do not start; see --tests")?);
         let mut kills = 0;
         let status = loop {
             if let Some(status) = run.0.try_wait()? {
@@ -168,9 +154,9 @@ impl Campaign<'_> {
     /// Kills a node for a moment or for longer than its session. The next is not killed before this one is in sync again.
     fn kill(&mut self) -> Result<()> {
         self.next_kill = Instant::now() + self.random.ms(10_000, 20_000);
-        let (node, away) = (self.random.below(3), self.random.ms(0, 7_000));
-        self.three.kill_for(node, away)?;
-        wait_until_whole(self.binary, &self.three.bootstrap())
+        let (node, away) = (self.random.of(&IDS), self.random.ms(0, 7_000));
+        self.cluster.kill_for(node, away)?;
+        self.cluster.wait_until_healthy()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::TcpStream;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
@@ -11,8 +11,9 @@ use anyhow::{Context as _, Result, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::node::fresh_dir;
+use crate::ports::free_block;
 use crate::program::Owned;
-use crate::time::patiently;
+use crate::time::retry;
 
 /// How many servers there are. They are counted from 0.
 pub const SERVERS: usize = 3;
@@ -49,7 +50,7 @@ impl Ensemble {
         );
         let mut ensemble = Ensemble {
             home: fresh_dir(home)?,
-            port: free_ports()?,
+            port: free_block(24_000..25_000, 10, 0..9)?.into(),
             servers: [const { None }; SERVERS],
         };
         let (user, password) = USER;
@@ -169,7 +170,7 @@ impl Ensemble {
     pub fn wait_until_serving(&self) -> Result<()> {
         let mut running = (0..SERVERS).filter(|server| self.servers[*server].is_some());
         running.try_for_each(|server| {
-            patiently(START_MAX, Duration::from_millis(100), || self.mode(server))
+            retry(START_MAX, Duration::from_millis(100), || self.mode(server))
                 .map(drop)
                 .with_context(|| format!("see {}", self.file(server, "log").display()))
         })
@@ -177,7 +178,7 @@ impl Ensemble {
 
     /// The server that leads, as soon as one does.
     pub fn leader(&self) -> Result<usize> {
-        patiently(START_MAX, Duration::from_millis(100), || {
+        retry(START_MAX, Duration::from_millis(100), || {
             (0..SERVERS)
                 .find(|server| self.mode(*server).is_ok_and(|mode| mode == "leader"))
                 .context("no server of ZooKeeper leads")
@@ -231,16 +232,4 @@ impl Ensemble {
         ensure!(parts.len() > commands.len(), "zkCli.sh ended early: {said}");
         Ok(parts.into_iter().take(commands.len()).collect())
     }
-}
-
-/// The first of nine ports. They lie below those that the system gives to whoever connects, so that they are still free when
-/// a server comes back, and each process looks elsewhere first.
-fn free_ports() -> Result<usize> {
-    let is_free =
-        |port| u16::try_from(port).is_ok_and(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok());
-    let own = usize::try_from(std::process::id())?;
-    (own..own + 100)
-        .map(|block| 24_000 + block % 100 * 10)
-        .find(|first| (*first..first + 3 * SERVERS).all(is_free))
-        .context("no free ports between 24000 and 25000")
 }

@@ -386,6 +386,14 @@ fn record(key: &str, offset: &str, value: &str) -> Result<Record> {
     })
 }
 
+/// Fails with the first of these, if there is one.
+pub fn none_of(broken: &[Broken]) -> Result<()> {
+    match broken.first() {
+        Some(first) => bail!("{} broken promises, the first: {first}", broken.len()),
+        None => Ok(()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -2,6 +2,7 @@
 //!
 //! It must not link any Gracchus code: it runs the binary that a user runs.
 
+pub mod cluster;
 pub mod coordination;
 pub mod ensemble;
 pub mod history;
@@ -9,6 +10,7 @@ pub mod layout;
 pub mod load;
 pub mod node;
 pub mod peers;
+pub mod ports;
 pub mod program;
 pub mod random;
 pub mod raw;
@@ -18,6 +20,5 @@ pub mod requests;
 pub mod rounds;
 pub mod script;
 pub mod thinned;
-pub mod three;
 pub mod time;
 pub mod tls;

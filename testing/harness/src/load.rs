@@ -3,14 +3,14 @@
 use std::fs::File;
 use std::io::{Read as _, Seek as _, SeekFrom};
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use anyhow::Result;
 
 use crate::history::{Anomaly, Broken, Held, Told};
 use crate::program::Printed as _;
 use crate::script::Script;
-use crate::time::now_ms;
+use crate::time::{now_ms, wait_until};
 
 /// Topics with their partitions: of one, of a few, and of more than there are cores.
 const TOPICS: [&str; 3] = ["chaos-one:1", "chaos-few:4", "chaos-many:19"];
@@ -126,22 +126,16 @@ impl Load {
 
 /// Waits until every partition took a record from now on.
 pub fn wait_for_writes(load: &mut Load) -> Result<Option<Broken>> {
-    let (since, deadline) = (now_ms(), Instant::now() + RESUME_MAX);
-    loop {
+    let (since, mut silent) = (now_ms(), Vec::new());
+    let has_resumed = wait_until(RESUME_MAX, Duration::from_millis(50), || {
         load.hear()?;
-        let silent = load.told.silent_since(since);
-        if silent.is_empty() {
-            return Ok(None);
-        }
-        if Instant::now() > deadline {
-            let what = format!("keys {silent:?} took no record in {RESUME_MAX:?} after all was mended");
-            return Ok(Some(Broken {
-                anomaly: Anomaly::Stuck,
-                what,
-            }));
-        }
-        std::thread::sleep(Duration::from_millis(50));
-    }
+        silent = load.told.silent_since(since);
+        Ok(silent.is_empty())
+    })?;
+    Ok((!has_resumed).then(|| Broken {
+        anomaly: Anomaly::Stuck,
+        what: format!("keys {silent:?} took no record in {RESUME_MAX:?} after all was mended"),
+    }))
 }
 
 #[cfg(test)]

@@ -2,23 +2,24 @@
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File, OpenOptions};
-use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
-use crate::program::Printed as _;
+use crate::ports::free_port;
+use crate::program::{Owned, Printed as _};
 
-const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
+/// The id with which every node is formatted.
+pub const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
 /// The line that harnesses wait for.
 const READY: &str = "Kafka Server started";
 /// The longest start that counts as a start.
 const START_MAX: Duration = Duration::from_secs(60);
 /// The longest graceful stop.
-const STOP_MAX: Duration = Duration::from_secs(60);
+pub(crate) const STOP_MAX: Duration = Duration::from_secs(60);
 
 /// A broker that this program starts and ends.
 pub struct Node {
@@ -29,7 +30,7 @@ pub struct Node {
     under: Vec<OsString>,
     /// What follows the file on that command line.
     flags: Vec<String>,
-    child: Option<Child>,
+    child: Option<Owned>,
     /// Where the log of the present process begins.
     log_start: u64,
 }
@@ -43,7 +44,6 @@ impl Node {
 
     /// The same with another id than 0.
     pub fn with_id(id: u32, binary: &Path, home: &Path, data: &Path, settings: &[&str]) -> Result<Node> {
-        fs::create_dir_all(home).with_context(|| format!("cannot make {}", home.display()))?;
         let (port, controller_port) = (free_port()?, free_port()?);
         let mut text = format!(
             "process.roles=broker,controller\nnode.id={id}\ncontroller.listener.names=CONTROLLER\n\
@@ -60,14 +60,20 @@ impl Node {
             text.push_str(setting);
             text.push('\n');
         }
-        fs::write(home.join("server.properties"), text)?;
+        Node::with_properties(binary, home, format!("127.0.0.1:{port}"), &text)
+    }
+
+    /// A node with exactly this server.properties, whose client listener is at `bootstrap`.
+    pub fn with_properties(binary: &Path, home: &Path, bootstrap: String, properties: &str) -> Result<Node> {
+        fs::create_dir_all(home).with_context(|| format!("cannot make {}", home.display()))?;
+        fs::write(home.join("server.properties"), properties)?;
         let binary = binary
             .canonicalize()
             .with_context(|| format!("no binary at {}", binary.display()))?;
         Ok(Node {
             binary,
             home: home.to_owned(),
-            bootstrap: format!("127.0.0.1:{port}"),
+            bootstrap,
             under: Vec::new(),
             flags: Vec::new(),
             child: None,
@@ -97,9 +103,14 @@ impl Node {
         &self.bootstrap
     }
 
+    /// Whether its program is Apache Kafka.
+    pub fn is_kafka(&self) -> bool {
+        self.binary.ends_with("kafka-node")
+    }
+
     /// The process, while it runs.
     pub fn pid(&self) -> Option<u32> {
-        self.child.as_ref().map(Child::id)
+        self.child.as_ref().map(|child| child.0.id())
     }
 
     /// The configuration file; Apache Kafka takes it too.
@@ -142,7 +153,7 @@ impl Node {
             .stdout(log.try_clone()?)
             .stderr(log)
             .spawn()?;
-        self.child = Some(child);
+        self.child = Some(Owned(child));
         Ok(())
     }
 
@@ -162,14 +173,19 @@ impl Node {
     /// Waits until a process that was launched says that it serves.
     pub fn wait_until_serving(&mut self) -> Result<()> {
         // A virtual machine on busy processors is not what is judged.
-        let most = START_MAX * if self.binary.ends_with("kafka-node") { 5 } else { 1 };
+        let most = START_MAX * if self.is_kafka() { 5 } else { 1 };
         let deadline = Instant::now() + most;
         loop {
             let fresh = &self.said()?;
             if String::from_utf8_lossy(fresh).contains(READY) {
                 return Ok(());
             }
-            let ended = self.child.as_mut().map(Child::try_wait).transpose()?.flatten();
+            let ended = self
+                .child
+                .as_mut()
+                .map(|child| child.0.try_wait())
+                .transpose()?
+                .flatten();
             if let Some(status) = ended {
                 self.child = None;
                 bail!("the broker ended while starting ({status}): {}", tail(fresh));
@@ -199,11 +215,7 @@ impl Node {
 
     /// Ends the process at once (SIGKILL).
     pub fn kill(&mut self) -> Result<()> {
-        if let Some(mut child) = self.child.take() {
-            child.kill()?;
-            child.wait()?;
-        }
-        Ok(())
+        self.child.take().map_or(Ok(()), |mut child| child.kill())
     }
 
     /// Sends the process a signal.
@@ -222,33 +234,20 @@ impl Node {
     /// Waits for a process that was asked to stop.
     pub fn wait_for_end(&mut self, most: Duration) -> Result<ExitStatus> {
         let mut child = self.child.take().context("the broker is not running")?;
-        let deadline = Instant::now() + most;
-        while Instant::now() < deadline {
-            if let Some(status) = child.try_wait()? {
-                return Ok(status);
-            }
-            std::thread::sleep(Duration::from_millis(20));
-        }
-        child.kill()?;
-        child.wait()?;
-        bail!(
-            "the broker did not stop within {most:?} of SIGTERM; see {}",
-            self.log().display()
-        );
+        child.wait_for(most, Duration::from_millis(20))?.with_context(|| {
+            let log = self.log();
+            format!(
+                "the broker did not stop within {most:?} of SIGTERM; see {}",
+                log.display()
+            )
+        })
     }
 
     /// Whether the process still runs.
     pub fn is_running(&mut self) -> bool {
         self.child
             .as_mut()
-            .is_some_and(|child| matches!(child.try_wait(), Ok(None)))
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        // The run is over, well or badly; a process that is already gone is what is wanted.
-        let _ = self.kill();
+            .is_some_and(|child| matches!(child.0.try_wait(), Ok(None)))
     }
 }
 
@@ -257,11 +256,6 @@ fn tail(log: &[u8]) -> String {
     let text = String::from_utf8_lossy(log);
     let lines: Vec<&str> = text.lines().rev().take(5).collect();
     lines.into_iter().rev().collect::<Vec<_>>().join(" | ")
-}
-
-/// A port nobody listens on now.
-pub fn free_port() -> Result<u16> {
-    Ok(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port())
 }
 
 /// An empty folder of that name.

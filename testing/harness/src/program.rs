@@ -1,8 +1,14 @@
-//! Other programs: one that is run to its end, and one that ends with whoever holds it.
+//! Child processes: commands that run to completion, and processes that are killed when their owner is dropped.
 
-use std::process::{Child, Command};
+use std::fs::OpenOptions;
+use std::io::Write as _;
+use std::path::Path;
+use std::process::{Child, Command, ExitStatus};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
+
+use crate::time::{now_ms, wait_until};
 
 /// A command that is waited for.
 pub trait Printed {
@@ -26,10 +32,39 @@ impl Printed for Command {
     }
 }
 
+/// A command of the `gracchus` CLI against the brokers in `bootstrap`. `arguments` is split at spaces.
+pub fn cli(binary: &Path, bootstrap: &str, arguments: &str) -> Command {
+    let mut command = Command::new(binary);
+    command.args(arguments.split(' ')).args(["-b", bootstrap]);
+    command
+}
+
+/// Appends a line to `commands.log` in `dir`, with the time of day in UTC, as in the nodes' logs.
+pub fn note(dir: &Path, line: &str) -> Result<()> {
+    let mut log = OpenOptions::new()
+        .create(true)
+        .append(true)
+        .open(dir.join("commands.log"))?;
+    let now = now_ms();
+    let (hour, minute, second, ms) = (
+        now / 3_600_000 % 24,
+        now / 60_000 % 60,
+        now / 1000 % 60,
+        now % 1000,
+    );
+    Ok(writeln!(log, "{hour:02}:{minute:02}:{second:02}.{ms:03} {line}")?)
+}
+
 /// A process that does not outlive this.
 pub struct Owned(pub Child);
 
 impl Owned {
+    /// Its exit status, or `None` if it still runs after `timeout`.
+    pub fn wait_for(&mut self, timeout: Duration, interval: Duration) -> Result<Option<ExitStatus>> {
+        wait_until(timeout, interval, || Ok(self.0.try_wait()?.is_some()))?;
+        Ok(self.0.try_wait()?)
+    }
+
     /// Ends it at once (SIGKILL).
     pub fn kill(&mut self) -> Result<()> {
         self.0.kill()?;

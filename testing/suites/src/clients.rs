@@ -13,9 +13,9 @@ use std::process::{Command, Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, ValueEnum};
+use harness::cluster::Cluster;
 use harness::coordination::{Coordination, is_zookeeper};
 use harness::node::{Node, fresh_dir, output_file};
-use harness::three::Three;
 use harness::tls::certify;
 
 use results::{Outcomes, Results};
@@ -518,9 +518,12 @@ impl Trial<'_> {
             Nodes::One { id } => id,
             Nodes::Three => 1,
         };
-        let mut three = Three::start_from(first, &[], [binary; 3], home, &settings)?;
-        let results = call(&[&three.bootstrap()])?;
-        (0..3).try_for_each(|number| has_lived(three.node(number)?))?;
+        let mut cluster = Cluster::start_with(binary, home, first.try_into()?, [binary; 3], &[], &settings)?;
+        let results = call(&[&cluster.bootstrap()])?;
+        cluster
+            .ids()
+            .into_iter()
+            .try_for_each(|id| has_lived(cluster.node(id)?))?;
         Ok(results)
     }
 }

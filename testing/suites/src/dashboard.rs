@@ -8,9 +8,10 @@ use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use harness::node::{Node, free_port, fresh_dir, output_file};
-use harness::program::{Owned, Printed as _};
-use harness::time::patiently;
+use harness::node::{Node, fresh_dir, output_file};
+use harness::ports::free_port;
+use harness::program::{Owned, Printed as _, cli};
+use harness::time::retry;
 use serde_json::Value;
 
 const DASHBOARD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/grafana/gracchus.json");
@@ -77,7 +78,7 @@ fn prometheus(home: &Path, target: &str, port: u16) -> Result<Owned> {
         .context("prometheus is needed (Debian's package prometheus)")?;
     let running = Owned(child);
     // It listens before it has opened its storage, and refuses queries until then.
-    patiently(PATIENCE, Duration::from_millis(50), || has_values(port, "up"))
+    retry(PATIENCE, Duration::from_millis(50), || has_values(port, "up"))
         .with_context(|| format!("prometheus does not start; see {}/prometheus.log", home.display()))?;
     Ok(running)
 }
@@ -104,9 +105,8 @@ fn curves() -> Result<Vec<String>> {
 
 /// A group of one member, which reads for as long as the run lasts.
 fn consumer(binary: &Path, node: &Node) -> Result<Owned> {
-    let child = Command::new(binary)
-        .args(["consume", TOPIC, "--group", "watchers", "--from-beginning"])
-        .args(["-b", node.bootstrap()])
+    let consume = format!("consume {TOPIC} --group watchers --from-beginning");
+    let child = cli(binary, node.bootstrap(), &consume)
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .spawn()?;
@@ -114,8 +114,8 @@ fn consumer(binary: &Path, node: &Node) -> Result<Owned> {
 }
 
 fn produce(binary: &Path, node: &Node) -> Result<()> {
-    let words = ["produce", TOPIC, "--value", "seen", "-b", node.bootstrap()];
-    Command::new(binary).args(words).printed().map(drop)
+    let produce = format!("produce {TOPIC} --value seen");
+    cli(binary, node.bootstrap(), &produce).printed().map(drop)
 }
 
 fn has_values(port: u16, expression: &str) -> Result<bool> {

@@ -7,8 +7,9 @@ use std::process::Command;
 
 use anyhow::Result;
 use clap::Args;
-use harness::node::{Node, free_port, fresh_dir};
+use harness::node::{Node, fresh_dir};
 use harness::peers::KAFKA_NODE;
+use harness::ports::free_port;
 
 const DIFFER: &str = harness::peer!("/differ/differ.py");
 const KNOWN: &str = harness::peer!("/differ/known.tsv");

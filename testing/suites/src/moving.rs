@@ -18,7 +18,7 @@ use harness::rounds::{Rounds, Start};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::mixed::cluster::{Cluster, Kind, LOOK, PATIENCE};
+use crate::mixed::cluster::{Cluster, Kind, POLL_INTERVAL, TIMEOUT};
 use crate::mixed::load::Load;
 
 /// From the id of a node of Apache Kafka to that of the one that replaces it.
@@ -93,8 +93,8 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     }
 }
 
-fn patiently<T>(attempt: impl FnMut() -> Result<T>) -> Result<T> {
-    harness::time::patiently(PATIENCE, LOOK * 4, attempt)
+fn retry<T>(attempt: impl FnMut() -> Result<T>) -> Result<T> {
+    harness::time::retry(TIMEOUT, POLL_INTERVAL * 4, attempt)
 }
 
 /// Whose a node is, by its id in the cluster.
@@ -115,7 +115,7 @@ impl Moving {
         cluster.archive_classes()?;
         let voters = Kind::Theirs
             .ids()
-            .map(|id| format!("{id}@{}", cluster.controller_address(id)));
+            .map(|id| format!("{id}@{}", cluster.nodes.addresses.controller(id)));
         let release = cluster.version.rsplit_once('.').map_or("", |it| it.0).to_owned();
         for id in Kind::Theirs.ids() {
             cluster.launch_from(id, &format!("--release-version {release}"), &|usual| {
@@ -129,10 +129,10 @@ impl Moving {
                 )
             })?;
         }
-        cluster.wait_until_serving()?;
+        cluster.nodes.wait_until_serving()?;
         let words =
             format!("--create --if-not-exists --topic ballast --partitions 1 --config {OWN_THROTTLE}");
-        patiently(|| cluster.tool("kafka-topics", &words))?;
+        retry(|| cluster.tool("kafka-topics", &words))?;
         let load = Load::start(&cluster)?;
         let moving = Moving {
             cluster,
@@ -142,10 +142,17 @@ impl Moving {
             topics: 0,
             last_topic: Instant::now(),
         };
-        let lines = moving.cluster.home.join("ballast.txt");
+        let lines = moving.cluster.nodes.home.join("ballast.txt");
         fs::write(&lines, format!("{}\n", "b".repeat(10_000)).repeat(1000))?;
         let mut kcat = Command::new("kcat");
-        kcat.args(["-P", "-t", "ballast", "-b", &moving.cluster.bootstrap(), "-l"]);
+        kcat.args([
+            "-P",
+            "-t",
+            "ballast",
+            "-b",
+            &moving.cluster.nodes.bootstrap(),
+            "-l",
+        ]);
         kcat.arg(lines).printed()?;
         Ok(moving)
     }
@@ -202,11 +209,11 @@ impl Moving {
     }
 
     fn gracchus(&self, words: &str) -> Command {
-        let mut command = Command::new(&self.cluster.binary);
+        let mut command = Command::new(&self.cluster.nodes.binary);
         command
             .args(words.split_whitespace())
-            .current_dir(&self.cluster.home);
-        command.env("GRACCHUS_BOOTSTRAP_SERVER", self.cluster.bootstrap());
+            .current_dir(&self.cluster.nodes.home);
+        command.env("GRACCHUS_BOOTSTRAP_SERVER", self.cluster.nodes.bootstrap());
         command
     }
 
@@ -223,7 +230,15 @@ impl Moving {
             self.began.elapsed().as_secs(),
             self.runs
         );
-        let file = |extension| output_file(&self.cluster.home.join(format!("run-{}.{extension}", self.runs)));
+        let file = |extension| {
+            output_file(
+                &self
+                    .cluster
+                    .nodes
+                    .home
+                    .join(format!("run-{}.{extension}", self.runs)),
+            )
+        };
         let mut command = self.gracchus(&format!("move {way} -o json --port-offset 3 {flags}"));
         Ok(command
             .stdin(Stdio::null())
@@ -238,8 +253,14 @@ impl Moving {
         let ended = self.follow(&mut child);
         child.kill()?;
         let status = child.wait()?;
-        let said =
-            |extension| fs::read_to_string(self.cluster.home.join(format!("run-{}.{extension}", self.runs)));
+        let said = |extension| {
+            fs::read_to_string(
+                self.cluster
+                    .nodes
+                    .home
+                    .join(format!("run-{}.{extension}", self.runs)),
+            )
+        };
         let log = said("log")?;
         let last = log.lines().rev().take(3).collect::<Vec<_>>().join(" | ");
         ended.with_context(|| format!("`move {flags}`, which said last: {last}"))?;
@@ -256,7 +277,7 @@ impl Moving {
     fn follow(&mut self, child: &mut Child) -> Result<()> {
         let began = Instant::now();
         while child.try_wait()?.is_none() {
-            ensure!(began.elapsed() < PATIENCE * 4, "it does not end");
+            ensure!(began.elapsed() < TIMEOUT * 4, "it does not end");
             self.load.hear()?;
             if self.last_topic.elapsed() > TOPIC_EVERY && self.topics < TOPICS_MAX {
                 // It may meet an election, or cordons that are just being lifted.
@@ -264,7 +285,7 @@ impl Moving {
                 self.topics += usize::from(create.printed().is_ok());
                 self.last_topic = Instant::now();
             }
-            std::thread::sleep(LOOK);
+            std::thread::sleep(POLL_INTERVAL);
         }
         Ok(())
     }
@@ -272,12 +293,17 @@ impl Moving {
     fn add_nodes(&mut self, to: Kind) -> Result<()> {
         self.step(to, "--step nodes --wait 0", LEFT_TO_SEE_TO)?;
         for (place, id) in to.ids().into_iter().zip(ids(to)) {
-            let text = fs::read_to_string(self.cluster.home.join(format!("gracchus-move/{id}.properties")))?;
+            let text = fs::read_to_string(
+                self.cluster
+                    .nodes
+                    .home
+                    .join(format!("gracchus-move/{id}.properties")),
+            )?;
             self.cluster
                 .launch_from(place, "--no-initial-controllers", &|_| text.clone())?;
         }
         self.step(to, "--step nodes", 0)?;
-        self.cluster.wait_until_serving()
+        self.cluster.nodes.wait_until_serving()
     }
 
     fn trial(&mut self) -> Result<()> {
@@ -304,7 +330,7 @@ impl Moving {
             );
             Ok(())
         };
-        let is_held_up = patiently(is_moving).and_then(|()| {
+        let is_held_up = retry(is_moving).and_then(|()| {
             std::thread::sleep(Duration::from_secs(4));
             is_moving().context("the throttle holds nothing up")
         });
@@ -346,8 +372,8 @@ impl Moving {
     fn retire(&mut self, to: Kind) -> Result<()> {
         self.step(to, "--step check,nodes,trial,replicas,voters", 0)?;
         self.step(to, "--step all --wait 0", LEFT_TO_SEE_TO)?;
-        let log = fs::read_to_string(self.cluster.home.join(format!("run-{}.log", self.runs)))?;
-        let servers = to.ids().map(|place| self.cluster.address(place)).join(",");
+        let log = fs::read_to_string(self.cluster.nodes.home.join(format!("run-{}.log", self.runs)))?;
+        let servers = to.ids().map(|place| self.cluster.nodes.address(place)).join(",");
         let stopped = ids(to.other()).map(|id| id.to_string()).join(", ");
         for words in [
             format!("bootstrap.servers={servers}"),
@@ -358,10 +384,10 @@ impl Moving {
         to.other()
             .ids()
             .into_iter()
-            .try_for_each(|place| self.cluster.retire(place))?;
+            .try_for_each(|place| self.cluster.nodes.remove(place))?;
         let stands = self.step(to, "--step retire", 0)?;
         ensure!(stands["next"].is_null(), "something is left: {stands}");
-        patiently(|| {
+        retry(|| {
             let listed = self.gracchus("broker list").printed()?;
             let brokers = listed
                 .lines()
@@ -382,7 +408,7 @@ impl Moving {
     fn layout(&mut self) -> Result<BTreeMap<String, BTreeSet<i32>>> {
         let mut all = BTreeMap::new();
 
-        for it in self.cluster.wait_until_whole()? {
+        for it in self.cluster.wait_until_in_sync()? {
             let racks: BTreeSet<i32> = it.replicas.iter().map(|id| id % TWIN).collect();
             ensure!(racks.len() == 3, "a rack is lost: {it:?}");
             all.insert(it.name(), it.replicas.into_iter().collect());
@@ -406,7 +432,7 @@ impl Moving {
     }
 
     fn has_all_votes(&self, to: Kind) -> Result<()> {
-        patiently(|| {
+        retry(|| {
             let said = self
                 .cluster
                 .tool("kafka-metadata-quorum", "describe --replication")?;
@@ -423,7 +449,7 @@ impl Moving {
     }
 
     fn has_no_throttles(&self) -> Result<()> {
-        patiently(|| {
+        retry(|| {
             let of = |things| {
                 self.cluster
                     .tool("kafka-configs", &format!("--describe --entity-type {things}"))

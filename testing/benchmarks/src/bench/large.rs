@@ -4,13 +4,12 @@ use std::cell::OnceCell;
 use std::fs;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use harness::node::{files_of, fresh_dir};
 use harness::peers::KAFKA_NODE;
-use harness::program::Printed as _;
+use harness::program::{Printed as _, cli};
 use rustix::time::{ClockId, clock_gettime};
 
 use super::Bench;
@@ -76,9 +75,10 @@ impl Drop for Stock {
 }
 
 fn configure(session: &Session<'_>, words: &str) -> Result<()> {
-    let mut command = Command::new(&session.bench.binary);
-    command.args(["config", "set", "-b", session.running.bootstrap()]);
-    command.args(words.split(' ')).printed().map(drop)
+    let arguments = format!("config set {words}");
+    cli(&session.bench.binary, session.running.bootstrap(), &arguments)
+        .printed()
+        .map(drop)
 }
 
 /// Copies a data directory; closed segments, which nobody writes to, are linked.

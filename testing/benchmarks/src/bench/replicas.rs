@@ -5,18 +5,17 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
+use harness::cluster::{Cluster, IDS};
 use harness::layout::{self, Partition};
-use harness::node::{Node, fresh_dir};
+use harness::node::fresh_dir;
 use harness::peers::KAFKA_NODE;
+use harness::program::Printed as _;
 use harness::raw::{Answer, Frame};
-use harness::three::Three;
-use harness::time::patiently;
+use harness::time::retry;
 use rustix::process::Signal;
-use serde_json::Value;
 
 use super::Bench;
 use super::large::JAVA;
@@ -25,7 +24,6 @@ use super::process::{tree_cpu, tree_resident_mb};
 use super::session::put;
 use super::subject::Subject;
 
-const IDS: [i32; 3] = [1, 2, 3];
 /// Of each topic. Apache Kafka's controller makes no 10,000 at once.
 const PARTITIONS: i32 = 1000;
 /// Long enough that nobody is fenced for being busy.
@@ -35,9 +33,8 @@ const HEARTBEAT: Duration = Duration::from_millis(500);
 const PATIENCE: Duration = Duration::from_secs(900);
 const LOOK: Duration = Duration::from_millis(50);
 
-struct Run<'b> {
-    bench: &'b Bench,
-    three: Three,
+struct Run {
+    cluster: Cluster,
     dir: PathBuf,
     topics: Vec<String>,
     figures: Figures,
@@ -53,14 +50,14 @@ pub(super) fn many(bench: &Bench, subject: Subject) -> Result<Figures> {
         SESSION.as_millis(),
         HEARTBEAT.as_millis()
     );
-    let three = match subject {
-        Subject::Kafka => Three::start_under(&JAVA, [Path::new(KAFKA_NODE); 3], &dir, &[&settings])?,
-        _ => Three::start(&bench.binary, &dir, &[&settings, "balancer.enable=false"])?,
+    let kafka = [Path::new(KAFKA_NODE); 3];
+    let cluster = match subject {
+        Subject::Kafka => Cluster::start_with(&bench.binary, &dir, 1, kafka, &JAVA, &[&settings])?,
+        _ => Cluster::start(&bench.binary, &dir, &[&settings, "balancer.enable=false"])?,
     };
     let (topics, idle_seconds) = if bench.is_quick { (1, 6) } else { (10, 60) };
     let mut run = Run {
-        bench,
-        three,
+        cluster,
         dir: dir.clone(),
         topics: (0..topics).map(|number| format!("many-{number}")).collect(),
         figures: Figures::new(),
@@ -78,51 +75,22 @@ pub(super) fn many(bench: &Bench, subject: Subject) -> Result<Figures> {
     Ok(figures)
 }
 
-impl Run<'_> {
-    fn node(&mut self, id: i32) -> Result<&mut Node> {
-        self.three.node(usize::try_from(id - 1)?)
-    }
-
-    fn address(&self, id: i32) -> Result<String> {
-        let bootstrap = self.three.bootstrap();
-        let address = bootstrap.split(',').nth(usize::try_from(id - 1)?);
-        Ok(address.context("no such node")?.to_owned())
-    }
-
+impl Run {
     fn note(&mut self, name: &str, took: Duration) {
         put(&mut self.figures, name, took.as_secs_f64() * 1e3);
     }
 
-    /// Our tools serve Apache Kafka too.
-    fn tool(&self, words: &str, input: Stdio) -> Result<Vec<u8>> {
-        let mut command = Command::new(&self.bench.binary);
-        command
-            .args(words.split(' '))
-            .args(["-b", &self.three.bootstrap()]);
-        let output = command.stdin(input).output()?;
-        ensure!(
-            output.status.success(),
-            "{words}: {}",
-            String::from_utf8_lossy(&output.stderr).trim()
-        );
-        Ok(output.stdout)
-    }
-
     fn controller(&self) -> Result<i32> {
-        patiently(PATIENCE, LOOK, || {
-            let quorum: Value =
-                serde_json::from_slice(&self.tool("quorum describe -o json", Stdio::null())?)?;
-            let leader = IDS.into_iter().find(|id| quorum["leader"] == *id);
-            leader.context("no controller is active")
-        })
+        let bootstrap = self.cluster.bootstrap();
+        Ok(retry(PATIENCE, LOOK, || self.cluster.active_controller(&bootstrap))?.0)
     }
 
     /// Waits until all partitions are as wanted in the eyes of a node, and served with at least so many records.
     fn wait(&self, asked: i32, records: i64, is_wanted: impl Fn(&Partition) -> bool) -> Result<()> {
         for topic in &self.topics {
-            patiently(PATIENCE, LOOK, || {
+            retry(PATIENCE, LOOK, || {
                 let mut led = BTreeMap::<i32, Vec<i32>>::new();
-                for partition in layout::partitions(&self.address(asked)?, Some(topic.as_str()))? {
+                for partition in layout::partitions(&self.cluster.address(asked), Some(topic.as_str()))? {
                     if !is_wanted(&partition) {
                         bail!("node {asked} has {partition:?}");
                     }
@@ -130,7 +98,8 @@ impl Run<'_> {
                 }
                 ensure!(!led.is_empty(), "{topic} has no partitions");
                 for (leader, indexes) in led {
-                    let ends = layout::ends(&self.address(leader)?, topic, &indexes)?;
+                    ensure!(IDS.contains(&leader), "{topic} has a partition without a leader");
+                    let ends = layout::ends(&self.cluster.address(leader), topic, &indexes)?;
                     ensure!(
                         ends.iter().all(|end| *end >= records),
                         "records of {topic} are missing"
@@ -149,13 +118,16 @@ impl Run<'_> {
         fs::write(&input, (0..PARTITIONS).map(line).collect::<String>())?;
         let began = Instant::now();
         for topic in &self.topics {
-            create(&self.address(leader)?, topic, leader)?;
+            create(&self.cluster.address(leader), topic, leader)?;
         }
         self.wait(leader, 0, Partition::is_whole)?;
         for topic in &self.topics {
             let words = format!("produce {topic} --input json --acks all");
-            patiently(PATIENCE, LOOK, || {
-                self.tool(&words, fs::File::open(&input)?.into())
+            retry(PATIENCE, LOOK, || {
+                self.cluster
+                    .command(&words)
+                    .stdin(fs::File::open(&input)?)
+                    .printed()
             })?;
         }
         self.wait(leader, 1, Partition::is_whole)?;
@@ -165,7 +137,7 @@ impl Run<'_> {
 
     /// What the three together cost while nobody asks anything, after half as long to calm down.
     fn idle(&mut self, period: Duration) -> Result<()> {
-        let pids = self.three.pids()?;
+        let pids = self.cluster.pids()?;
         let sum = |of: fn(u32) -> Result<f64>| pids.iter().copied().map(of).sum::<Result<f64>>();
         std::thread::sleep(period / 2);
         let before = sum(tree_cpu)?;
@@ -181,15 +153,15 @@ impl Run<'_> {
         let has_left = |it: &Partition| it.leader >= 0 && it.leader != leader;
         self.have_lead(leader)?;
         let began = Instant::now();
-        self.node(leader)?.signal(Signal::TERM)?;
+        self.cluster.node(leader)?.signal(Signal::TERM)?;
         self.wait(other, 1, has_left)?;
         self.note("failover by a stop ms", began.elapsed());
-        self.node(leader)?.wait_for_end(PATIENCE)?;
-        self.node(leader)?.launch()?;
+        self.cluster.node(leader)?.wait_for_end(PATIENCE)?;
+        self.cluster.node(leader)?.launch()?;
 
         self.have_lead(leader)?;
         let began = Instant::now();
-        self.node(leader)?.kill()?;
+        self.cluster.node(leader)?.kill()?;
         std::thread::sleep((SESSION - HEARTBEAT).saturating_sub(began.elapsed()));
         self.wait(other, 1, has_left)?;
         self.note(
@@ -197,7 +169,7 @@ impl Run<'_> {
             began.elapsed().saturating_sub(SESSION - HEARTBEAT),
         );
         let began = Instant::now();
-        self.node(leader)?.launch()?;
+        self.cluster.node(leader)?.launch()?;
         self.wait(other, 1, Partition::is_whole)?;
         self.note("killed node in sync again ms", began.elapsed());
         Ok(())
@@ -208,15 +180,15 @@ impl Run<'_> {
         let other = leader % 3 + 1;
         self.wait(other, 1, Partition::is_whole)?;
         while self.controller()? == leader {
-            self.node(leader)?.signal(Signal::TERM)?;
-            self.node(leader)?.wait_for_end(PATIENCE)?;
-            self.node(leader)?.launch()?;
+            self.cluster.node(leader)?.signal(Signal::TERM)?;
+            self.cluster.node(leader)?.wait_for_end(PATIENCE)?;
+            self.cluster.node(leader)?.launch()?;
             self.wait(other, 1, Partition::is_whole)?;
         }
-        patiently(PATIENCE, 20 * LOOK, || {
-            let all = layout::partitions(&self.address(other)?, None)?;
+        retry(PATIENCE, 20 * LOOK, || {
+            let all = layout::partitions(&self.cluster.address(other), None)?;
             if all.iter().any(|it| it.leader != leader) {
-                self.tool("partition elect", Stdio::null())?;
+                self.cluster.command("partition elect").printed()?;
                 bail!("node {leader} does not lead all partitions");
             }
             Ok(())
@@ -227,19 +199,19 @@ impl Run<'_> {
     /// All stop in order, and start together.
     fn restart(&mut self) -> Result<()> {
         for id in IDS {
-            self.node(id)?.signal(Signal::TERM)?;
+            self.cluster.node(id)?.signal(Signal::TERM)?;
         }
         for id in IDS {
-            self.node(id)?.wait_for_end(PATIENCE)?;
+            self.cluster.node(id)?.wait_for_end(PATIENCE)?;
         }
         let began = Instant::now();
         for id in IDS {
-            self.node(id)?.launch()?;
+            self.cluster.node(id)?.launch()?;
         }
         // Until all have registered anew, the metadata may be that of before.
         for id in IDS {
-            patiently(PATIENCE, 4 * LOOK, || {
-                ensure!(self.node(id)?.serves()?, "node {id} does not serve");
+            retry(PATIENCE, 4 * LOOK, || {
+                ensure!(self.cluster.node(id)?.serves()?, "node {id} does not serve");
                 Ok(())
             })?;
         }

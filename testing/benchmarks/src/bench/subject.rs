@@ -1,7 +1,7 @@
 //! Who takes part, and how each is started and ended.
 
 use std::io::{Read as _, Write as _};
-use std::net::{Ipv4Addr, TcpListener, TcpStream};
+use std::net::{Ipv4Addr, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -9,9 +9,10 @@ use std::{fmt, fs};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::ValueEnum;
-use harness::node::{Node, free_port, fresh_dir, output_file};
+use harness::node::{Node, fresh_dir, output_file};
+use harness::ports::{free_port, is_free};
 use harness::program::{Owned, Printed as _};
-use harness::time::patiently;
+use harness::time::retry;
 use serde::{Deserialize, Serialize};
 
 use super::Bench;
@@ -328,7 +329,7 @@ fn kafka_port() -> Result<u16> {
     for _ in 0..100 {
         let port = free_port()?;
         let above = port.checked_add(KAFKA_CONTROLLER);
-        if above.is_some_and(|above| TcpListener::bind((Ipv4Addr::LOCALHOST, above)).is_ok()) {
+        if above.is_some_and(is_free) {
             return Ok(port);
         }
     }
@@ -337,7 +338,7 @@ fn kafka_port() -> Result<u16> {
 
 /// Asks for ApiVersions until there is an answer.
 fn wait_for_answer(bootstrap: &str) -> Result<()> {
-    patiently(START_MAX, Duration::from_millis(1), || api_versions(bootstrap))
+    retry(START_MAX, Duration::from_millis(1), || api_versions(bootstrap))
         .with_context(|| format!("no answer from {bootstrap}"))
 }
 

@@ -3,12 +3,11 @@
 use std::io::Write as _;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, bail};
 use harness::node::Node;
-use harness::program::Printed as _;
+use harness::program::{Printed as _, cli};
 use harness::raw::{Answer, receive};
 use harness::requests;
 use nix::unistd::Pid;
@@ -374,12 +373,8 @@ impl Trace {
 }
 
 fn make_topic(binary: &Path, bootstrap: &str, topic: &str, partitions: u32, durability: &str) -> Result<()> {
-    Command::new(binary)
-        .args(["topic", "create", topic, "--partitions", &partitions.to_string()])
-        .args(["--config", &format!("durability={durability}")])
-        .args(["--bootstrap-server", bootstrap])
-        .printed()
-        .map(drop)
+    let create = format!("topic create {topic} --partitions {partitions} --config durability={durability}");
+    cli(binary, bootstrap, &create).printed().map(drop)
 }
 
 fn connect(bootstrap: &str) -> Result<TcpStream> {

@@ -3,13 +3,13 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result, bail};
-use harness::coordination::Coordination;
+use harness::cluster::{self, IDS};
 use harness::history::{Anomaly, Broken};
 use harness::node::Node;
 use rustix::process::Signal;
 
 use super::clocks::Clocks;
-use super::network::{Network, Peer};
+use super::network::Network;
 use super::throttle::Throttle;
 use crate::power::Image;
 
@@ -20,19 +20,17 @@ pub(crate) const SESSION_MS: u64 = 3000;
 /// Between two heartbeats of a broker.
 pub(crate) const HEARTBEAT_MS: u64 = 700;
 
-const PORT: u16 = 9092;
-const CONTROLLER_PORT: u16 = 9093;
 /// Of each disk. Below a gibibyte there would be no journal.
 const MEBIBYTES: u32 = 2048;
 
-/// The nodes, their disks and links.
+/// The nodes, their disks and links. Nodes are numbered from 0, and have the ids in [`IDS`].
 pub(crate) struct Cluster {
+    // Dropped in this order.
     throttles: Vec<Throttle>,
-    nodes: Vec<Node>,
+    /// On ZooKeeper, a node that is cut off from clients is cut off from the ensemble too, which never loses power.
+    pub(crate) nodes: cluster::Cluster,
     clocks: Option<Clocks>,
     disks: Vec<Image>,
-    /// On ZooKeeper, a node that is cut off from clients is cut off from the ensemble too; that never loses power.
-    coordination: Coordination,
     pub(crate) network: Network,
     /// Nodes that stand still.
     paused: Vec<usize>,
@@ -40,12 +38,10 @@ pub(crate) struct Cluster {
     ended: Vec<Broken>,
     /// Nodes whose disk may have lost something by other means than power.
     pub(crate) damaged: Vec<usize>,
-    // Last, so that it is removed last.
-    home: PathBuf,
 }
 
 impl Cluster {
-    /// Makes the disks under `home`, formats the nodes and starts them. `settings` are lines of server.properties.
+    /// Creates the disks under `home`, formats the nodes and starts them. `settings` are lines of server.properties.
     pub(crate) fn start(
         binary: &Path,
         home: &Path,
@@ -54,30 +50,32 @@ impl Cluster {
     ) -> Result<Cluster> {
         let network = Network::create(home)?;
         let mut cluster = Cluster {
-            clocks,
             throttles: Vec::new(),
-            coordination: Coordination::by_way_of(&network.address(Peer::Clients))?,
-            network,
-            nodes: Vec::new(),
+            nodes: cluster::Cluster::new(binary, home, network.addresses())?,
+            clocks,
             disks: Vec::new(),
+            network,
             paused: Vec::new(),
             ended: Vec::new(),
             damaged: Vec::new(),
-            home: home.to_owned(),
         };
-        for number in 0..NODES {
-            let dir = cluster.home.join(format!("node-{}", number + 1));
-            let disk = Image::create(&dir, MEBIBYTES)?;
-            let own = settings_of(&cluster.network, number);
-            let own: Vec<&str> = own.iter().map(String::as_str).collect();
-            let id = u32::try_from(number + 1)?;
-            let data = disk.mount_point().join("data");
-            let node = Node::with_id(id, binary, &dir, &data, &[&own, settings].concat())?;
-            cluster.coordination.prepare(&node, &[])?;
-            let mut words = cluster.network.inside(number);
-            words.extend(cluster.clocks.iter().flat_map(|clocks| clocks.words(number)));
-            cluster.nodes.push(node.under(words));
-            cluster.disks.push(disk);
+        // Timeouts are a third of the defaults: a round mostly waits for them.
+        let shared = format!(
+            "default.replication.factor=3\nmin.insync.replicas=2\n\
+             offsets.topic.replication.factor=3\noffsets.topic.num.partitions=5\n\
+             broker.heartbeat.interval.ms={HEARTBEAT_MS}\nbroker.session.timeout.ms={SESSION_MS}\nreplica.lag.time.max.ms=10000\n\
+             leader.imbalance.check.interval.seconds=10\nauto.create.topics.enable=false"
+        );
+        for (number, id) in IDS.into_iter().enumerate() {
+            let dir = home.join(format!("node-{id}"));
+            cluster.disks.push(Image::create(&dir, MEBIBYTES)?);
+            let quorum = cluster.nodes.static_quorum(id, &IDS);
+            let settings = [&[&*quorum, &*shared], settings].concat();
+            let node = Node::with_id(id.try_into()?, binary, &dir, &cluster.data(number)?, &settings)?;
+            let mut prefix = cluster.network.inside(number);
+            prefix.extend(cluster.clocks.iter().flat_map(|clocks| clocks.words(number)));
+            cluster.nodes.add(id, node.under(prefix));
+            cluster.nodes.format(id, &[])?;
         }
         match cluster.start_missing()?.first() {
             Some(broken) => bail!("the cluster does not start: {broken}"),
@@ -85,14 +83,8 @@ impl Cluster {
         }
     }
 
-    /// The addresses clients start with.
-    pub(crate) fn bootstrap(&self) -> String {
-        let address = |number| format!("{}:{PORT}", self.network.address(Peer::Node(number)));
-        (0..NODES).map(address).collect::<Vec<_>>().join(",")
-    }
-
     fn node(&mut self, number: usize) -> Result<&mut Node> {
-        self.nodes.get_mut(number).context("no such node")
+        self.nodes.node(IDS[number])
     }
 
     fn disk(&self, number: usize) -> Result<&Image> {
@@ -116,11 +108,9 @@ impl Cluster {
 
     /// Has nodes stop in order, one after the other.
     pub(crate) fn stop(&mut self, numbers: &[usize]) -> Result<()> {
-        for number in numbers {
-            let status = self.node(*number)?.stop()?;
-            anyhow::ensure!(status.success(), "node {} stopped with {status}", number + 1);
-        }
-        Ok(())
+        numbers
+            .iter()
+            .try_for_each(|number| self.nodes.stop(IDS[*number]))
     }
 
     /// The power of all these nodes goes at one moment: none says anything after another lost it.
@@ -220,7 +210,7 @@ impl Cluster {
 
     /// Has nodes that do not run work for a while with a scrubber that begins at once, and stops them again.
     pub(crate) fn scrub(&mut self) -> Result<Vec<Broken>> {
-        for node in &self.nodes {
+        for node in self.nodes.iter() {
             let file = std::fs::read_to_string(node.properties())?;
             std::fs::write(
                 node.properties(),
@@ -234,12 +224,13 @@ impl Cluster {
     }
 
     pub(crate) fn is_running(&mut self, number: usize) -> bool {
-        self.nodes.get_mut(number).is_some_and(Node::is_running)
+        self.node(number).is_ok_and(Node::is_running)
     }
 
     /// Starts the nodes that do not run, without waiting for them.
     pub(crate) fn launch_missing(&mut self) -> Result<()> {
-        for node in self.nodes.iter_mut() {
+        for id in IDS {
+            let node = self.nodes.node(id)?;
             if node.is_running() {
                 continue;
             }
@@ -260,16 +251,15 @@ impl Cluster {
         self.launch_missing()?;
         let mut broken = Vec::new();
         let damaged = std::mem::take(&mut self.damaged);
-        for number in 0..NODES {
+        for (number, id) in IDS.into_iter().enumerate() {
             let Err(why) = self.node(number)?.wait_until_serving() else {
                 continue;
             };
-            let what = format!("node {} does not serve: {why:#}", number + 1);
+            let what = format!("node {id} does not serve: {why:#}");
             if damaged.contains(&number) && self.node(number)?.has_refused()? {
                 println!("  {what}; it gets an empty disk");
                 std::fs::remove_dir_all(self.data(number)?)?;
-                self.coordination.prepare(&self.nodes[number], &[])?;
-                self.node(number)?.start()?;
+                self.nodes.format(id, &[])?.start()?;
             } else {
                 broken.push(Broken {
                     anomaly: Anomaly::NotServing,
@@ -288,25 +278,6 @@ fn ms_of_day(line: &str) -> Option<u64> {
     let part = |from: usize, to: usize| line.get(from..to)?.parse::<u64>().ok();
     let (hours, minutes) = (part(11, 13)?, part(14, 16)?);
     Some(((hours * 60 + minutes) * 60 + part(17, 19)?) * 1000 + part(20, 23)?)
-}
-
-/// What a node has to know of itself and the others. Times are a third of the defaults: a round is mostly waiting for them.
-fn settings_of(network: &Network, number: usize) -> [String; 5] {
-    let controller = |number| format!("{}:{CONTROLLER_PORT}", network.address(Peer::Node(number)));
-    let voters: Vec<String> = (0..NODES)
-        .map(|number| format!("{}@{}", number + 1, controller(number)))
-        .collect();
-    let own = format!("PLAINTEXT://{}:{PORT}", network.address(Peer::Node(number)));
-    [
-        format!("controller.quorum.voters={}", voters.join(",")),
-        format!("listeners={own},CONTROLLER://{}", controller(number)),
-        format!("advertised.listeners={own}\ndefault.replication.factor=3\nmin.insync.replicas=2"),
-        "offsets.topic.replication.factor=3\noffsets.topic.num.partitions=5".to_owned(),
-        format!(
-            "broker.heartbeat.interval.ms={HEARTBEAT_MS}\nbroker.session.timeout.ms={SESSION_MS}\nreplica.lag.time.max.ms=10000\n\
-             leader.imbalance.check.interval.seconds=10\nauto.create.topics.enable=false"
-        ),
-    ]
 }
 
 #[cfg(test)]

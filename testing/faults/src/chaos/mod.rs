@@ -205,7 +205,7 @@ impl Job<'_> {
         let dir = fresh_dir(&self.home.join(format!("cluster-{}", self.number)))?;
         let clocks = kinds.contains(&Kind::Clock).then(|| Clocks::create(&dir));
         let mut cluster = Cluster::start(self.binary, &dir, &[], clocks.transpose()?)?;
-        let mut load = Load::start(&cluster.bootstrap(), &dir, Producers::Idempotent)?;
+        let mut load = Load::start(&cluster.nodes.bootstrap(), &dir, Producers::Idempotent)?;
         if let Some(stuck) = wait_for_writes(&mut load)? {
             bail!("a new cluster does not serve: {stuck}");
         }
@@ -327,7 +327,7 @@ impl Job<'_> {
     fn breaks(&mut self, control: &Control) -> Result<bool> {
         let dir = fresh_dir(&self.home.join("control"))?;
         let mut cluster = Cluster::start(self.binary, &dir, control.settings, None)?;
-        let mut load = Load::start(&cluster.bootstrap(), &dir, control.producers)?;
+        let mut load = Load::start(&cluster.nodes.bootstrap(), &dir, control.producers)?;
         std::thread::sleep(self.random.ms(3000, 6000));
         load.hear()?;
         (control.strike)(&mut cluster)?;

@@ -9,6 +9,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
 use anyhow::{Context as _, Result, bail};
+use harness::ports::Addresses;
 use harness::program::Printed as _;
 
 use super::cluster::NODES;
@@ -116,6 +117,12 @@ impl Network {
             Peer::Node(number) => format!("{NET}.{}.{}", self.subnet, number + 1),
             Peer::Clients => format!("{NET}.{}.254", self.subnet),
         }
+    }
+
+    /// The addresses of the nodes' listeners.
+    pub(crate) fn addresses(&self) -> Addresses {
+        let (prefix, gateway) = (format!("{NET}.{}", self.subnet), self.address(Peer::Clients));
+        Addresses::Subnet { prefix, gateway }
     }
 
     /// Runs `ip` for the device of a peer.

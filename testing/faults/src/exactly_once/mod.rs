@@ -15,13 +15,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
+use harness::cluster::{Cluster, IDS};
 use harness::load::Notes;
 use harness::node::fresh_dir;
 use harness::random::Random;
 use harness::script::Script;
-use harness::three::Three;
 
-use crate::rolling::wait_until_whole;
 use application::{Application, INSTANCES, Instance, Trial};
 use markers::Ends;
 use tally::Views;
@@ -80,7 +79,7 @@ struct Campaign {
     home: PathBuf,
     all: Vec<Watched>,
     witness: Script,
-    three: Three,
+    cluster: Cluster,
     notes: Notes,
     random: Random,
     at_a_time: usize,
@@ -116,9 +115,9 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         println!("\ta transaction stays open in an output");
     }
     campaign.hear()?;
-    wait_until_whole(binary, &campaign.three.bootstrap())?;
+    campaign.cluster.wait_until_healthy()?;
     // Its files are read.
-    campaign.three.node(0)?.stop()?;
+    campaign.cluster.node(1)?.stop()?;
     Ok(campaign.report(fed, seconds)? && is_settled)
 }
 
@@ -127,8 +126,8 @@ impl Campaign {
         let home = fresh_dir(&work.join("exactly-once"))?;
         let mut chosen = Application::ALL.to_vec();
         chosen.retain(|application| options.only.is_empty() || options.only.contains(&application.trial()));
-        let three = Three::start(binary, &home, SETTINGS)?;
-        let (bootstrap, notes) = (three.bootstrap(), home.join("notes.tsv"));
+        let cluster = Cluster::start(binary, &home, SETTINGS)?;
+        let (bootstrap, notes) = (cluster.bootstrap(), home.join("notes.tsv"));
         let mut command = application::java("Witness");
         command.arg(&bootstrap).arg(&notes);
         command.args(
@@ -152,7 +151,7 @@ impl Campaign {
             all: chosen.into_iter().map(watch).collect::<Result<_>>()?,
             home,
             witness,
-            three,
+            cluster,
             notes: Notes::new(notes),
             random: Random(options.seed),
             at_a_time: options.at_a_time,
@@ -164,12 +163,12 @@ impl Campaign {
     fn round(&mut self) -> Result<String> {
         let round = self.killed.len();
         let (node, role) = self.victim(round)?;
-        self.three.node(node)?.kill()?;
+        self.cluster.kill(node)?;
         self.killed.push(role);
         // Each application has its turn now while the node is away, now after it.
         let first = self.kill_instances(2 * round + round / 2 % 2)?;
         self.pass(0, 7_000)?;
-        self.three.node(node)?.start()?;
+        self.cluster.resume(node)?;
         self.pass(5_000, 9_000)?;
         let second = self.kill_instances(2 * round + 1 - round / 2 % 2)?;
         self.pass(5_000, 9_000)?;
@@ -179,14 +178,13 @@ impl Campaign {
             .map(|one| one.views.arrived().to_string())
             .collect();
         Ok(format!(
-            "killed node {} ({role}), {first} and {second}; arrived {}",
-            node + 1,
+            "killed node {node} ({role}), {first} and {second}; arrived {}",
             arrived.join(", ")
         ))
     }
 
-    /// The node to be killed, counted from 0, and as what.
-    fn victim(&mut self, round: usize) -> Result<(usize, &'static str)> {
+    /// The id of the node to kill, and its role.
+    fn victim(&mut self, round: usize) -> Result<(i32, &'static str)> {
         let groups: Vec<&str> = self.all.iter().map(|one| one.application.name()).collect();
         let group = groups.get(round / 3 % groups.len()).context("no application")?;
         let (order, role) = match round % 3 {
@@ -194,9 +192,9 @@ impl Campaign {
             1 => ("controller".to_owned(), "active controller"),
             _ => ("transaction".to_owned(), "transaction coordinator"),
         };
-        Ok(match self.ask(&order)?.parse::<usize>() {
-            Ok(id @ 1..) => (id - 1, role),
-            _ => (self.random.below(3), "any"),
+        Ok(match self.ask(&order)?.parse() {
+            Ok(id @ 1..) => (id, role),
+            _ => (self.random.of(&IDS), "any"),
         })
     }
 
@@ -246,8 +244,8 @@ impl Campaign {
     fn look(&mut self) -> Result<()> {
         std::thread::sleep(LOOK);
         self.witness.check()?;
-        for number in 0..3 {
-            let node = self.three.node(number)?;
+        for id in IDS {
+            let node = self.cluster.node(id)?;
             let has_ended = node.pid().is_some() && !node.is_running();
             ensure!(
                 !has_ended,

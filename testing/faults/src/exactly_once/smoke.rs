@@ -10,11 +10,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use clap::Args;
+use harness::cluster::Cluster;
 use harness::node::{fresh_dir, output_file};
 use harness::peers::KAFKA;
 use harness::program::{Owned, Printed as _};
 use harness::random::Random;
-use harness::three::Three;
 
 use super::SETTINGS;
 use super::application::example;
@@ -51,14 +51,15 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     let mut is_clean = true;
     for protocol in &options.only {
         let home = fresh_dir(&work.join(format!("smoke-{protocol}")))?;
-        let three = match options.kafka {
-            true => Three::start_kafka(&home, SETTINGS)?,
-            false => Three::start(binary, &home, SETTINGS)?,
+        let cluster = match options.kafka {
+            true => Cluster::start_kafka(binary, &home, SETTINGS)?,
+            false => Cluster::start(binary, &home, SETTINGS)?,
         };
-        let bootstrap = three.bootstrap();
+        let bootstrap = cluster.bootstrap();
         for topic in TOPICS.split(' ') {
-            let words = format!("topic create {topic} --partitions 5 --bootstrap-server {bootstrap}");
-            Command::new(binary).args(words.split(' ')).printed()?;
+            cluster
+                .command(&format!("topic create {topic} --partitions 5"))
+                .printed()?;
         }
         let instance = |number: usize| -> Result<Owned> {
             let files = home.join(format!("instance-{number}"));

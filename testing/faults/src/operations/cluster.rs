@@ -2,21 +2,20 @@
 //!
 //! Every command stands in `commands.log` beside the nodes' folders, with its time and with what it printed.
 
-use std::collections::BTreeMap;
-use std::fs::{self, OpenOptions};
-use std::io::Write as _;
-use std::net::{Ipv4Addr, TcpListener};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::process::Stdio;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
-use harness::coordination::{Coordination, is_zookeeper};
+use anyhow::{Context as _, Result, ensure};
+use harness::cluster;
+use harness::coordination::is_zookeeper;
 use harness::layout::{self, Partition};
 use harness::node::{Node, output_file};
+use harness::ports::Addresses;
+use harness::program::{Owned, cli, note};
 use harness::replicas::records;
-use harness::time::{now_ms, patiently};
+use harness::time::retry;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -29,19 +28,10 @@ pub(super) const FOURTH: i32 = 4;
 pub(super) const WITH_DISK: i32 = 2;
 /// After so long without a heartbeat others lead what a broker led.
 pub(super) const SESSION_MS: u64 = 3000;
-/// The longest that anything may take.
-pub(super) const PATIENCE: Duration = Duration::from_secs(180);
-/// Between two looks at the cluster.
-pub(super) const LOOK: Duration = Duration::from_millis(200);
+/// The timeout of every wait.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(180);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// The ids of the voters' first metadata directories.
-const DIRECTORIES: [&str; 3] = [
-    "b3BlcmF0aW9ucy1ub2RlMQ",
-    "b3BlcmF0aW9ucy1ub2RlMg",
-    "b3BlcmF0aW9ucy1ub2RlMw",
-];
-/// From the port of a node's clients to that of the other controllers.
-const TO_CONTROLLER: i32 = 4;
 const SETTINGS: &str = "controller.listener.names=CONTROLLER
 listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
 default.replication.factor=3
@@ -58,18 +48,14 @@ log.dir.retry.backoff.ms=20";
 
 /// The nodes that are members, and the disk.
 pub(super) struct Cluster {
-    // Before the disk, which is unmounted when they have ended.
-    nodes: BTreeMap<i32, Node>,
+    // Dropped before the disk, which cannot be unmounted while they run.
+    pub(super) nodes: cluster::Cluster,
     pub(super) disk: Image,
-    pub(super) binary: PathBuf,
-    pub(super) home: PathBuf,
-    port: i32,
-    coordination: Coordination,
 }
 
 /// A command of the operator that runs.
 pub(super) struct Call {
-    child: Child,
+    child: Owned,
     line: String,
     home: PathBuf,
 }
@@ -86,70 +72,58 @@ impl Cluster {
     /// Formats the voters under `home`, and starts them.
     pub(super) fn start(binary: &Path, home: &Path) -> Result<Cluster> {
         let mut cluster = Cluster {
-            nodes: BTreeMap::new(),
+            nodes: cluster::Cluster::new(binary, home, Addresses::in_block(21_000..23_000, 10, 4)?)?,
             disk: Image::create(home, 2048)?,
-            binary: binary.to_owned(),
-            home: home.to_owned(),
-            port: free_ports()?,
-            coordination: Coordination::on_loopback(),
         };
-        let voter = |(id, directory): (i32, &str)| {
-            format!("{id}@{}:{directory}", cluster.address(id + TO_CONTROLLER))
-        };
-        let voters: Vec<String> = VOTERS.into_iter().zip(DIRECTORIES).map(voter).collect();
+        cluster.nodes.stop_timeout = TIMEOUT;
+        let voters = cluster.nodes.initial_controllers(VOTERS);
         for id in VOTERS {
-            let mut node = cluster.configure(id)?;
+            cluster.nodes.add(id, cluster.configure(id)?);
             cluster
-                .coordination
-                .prepare(&node, &["--initial-controllers", &voters.join(",")])?;
-            node.launch()?;
-            cluster.nodes.insert(id, node);
+                .nodes
+                .format(id, &["--initial-controllers", &voters])?
+                .launch()?;
         }
-        cluster.wait_until_serving()?;
+        cluster.nodes.wait_until_serving()?;
         Ok(cluster)
     }
 
-    /// Writes the file of a node. That of the fourth does not say where the controllers are.
+    /// Writes a node's server.properties. The fourth node's does not list the controllers.
     fn configure(&self, id: i32) -> Result<Node> {
-        let (home, metadata) = (self.home.join(id.to_string()), self.metadata_dir(id));
-        let node = Node::with_id(id.unsigned_abs(), &self.binary, &home, &metadata, &[])?;
-        let own = format!("PLAINTEXT://{}", self.address(id));
+        let (addresses, client) = (&self.nodes.addresses, self.nodes.address(id));
         let role = match id {
-            FOURTH => format!("process.roles=broker\nlisteners={own}"),
+            FOURTH => format!("process.roles=broker\nlisteners=PLAINTEXT://{client}"),
             _ => format!(
-                "process.roles=broker,controller\nlisteners={own},CONTROLLER://{}\ncontroller.quorum.bootstrap.servers={}",
-                self.address(id + TO_CONTROLLER),
-                VOTERS.map(|id| self.address(id + TO_CONTROLLER)).join(",")
+                "process.roles=broker,controller\nlisteners={}\ncontroller.quorum.bootstrap.servers={}",
+                addresses.listeners(id),
+                VOTERS.map(|id| addresses.controller(id)).join(",")
             ),
         };
-        let text = format!(
-            "node.id={id}\n{role}\nadvertised.listeners={own}\nmetadata.log.dir={}\nlog.dirs={}\n\
+        let properties = format!(
+            "node.id={id}\n{role}\nadvertised.listeners=PLAINTEXT://{client}\nmetadata.log.dir={}\nlog.dirs={}\n\
              broker.session.timeout.ms={SESSION_MS}\n{SETTINGS}\n",
-            metadata.display(),
+            self.metadata_dir(id).display(),
             self.log_dirs(id).map(|dir| dir.display().to_string()).join(",")
         );
-        fs::write(node.properties(), text)?;
-        Ok(node)
+        self.nodes.configure(id, &self.nodes.binary, &properties)
     }
 
-    /// Launches a fourth node with empty disks, by the one command that joins a cluster; on ZooKeeper its file is enough.
+    /// Launches the fourth node with empty disks and `--join`. On ZooKeeper its server.properties is enough.
     pub(super) fn launch_fourth(&mut self) -> Result<()> {
         self.wipe(FOURTH)?;
-        let mut node = self.configure(FOURTH)?;
-        match is_zookeeper() {
-            true => self.coordination.prepare(&node, &[])?,
-            false => node = node.with_flags(&["--join", &self.address(1)]),
+        let node = self.configure(FOURTH)?;
+        if is_zookeeper() {
+            self.nodes.add(FOURTH, node);
+            return self.nodes.format(FOURTH, &[])?.launch();
         }
-        node.launch()?;
-        self.nodes.insert(FOURTH, node);
-        Ok(())
+        let node = node.with_flags(&["--join", &self.nodes.address(1)]);
+        self.nodes.add(FOURTH, node).launch()
     }
 
     /// Stops the fourth node for good.
     pub(super) fn retire_fourth(&mut self) -> Result<()> {
-        self.stop(FOURTH)?;
-        self.nodes.remove(&FOURTH);
-        Ok(())
+        self.nodes.remove(FOURTH)?;
+        note(&self.nodes.home, &format!("node {FOURTH} has stopped"))
     }
 
     /// All that a stopped node had on its disks is gone.
@@ -159,13 +133,13 @@ impl Cluster {
     }
 
     fn metadata_dir(&self, id: i32) -> PathBuf {
-        self.home.join(format!("{id}/metadata"))
+        self.nodes.dir(id).join("metadata")
     }
 
     pub(super) fn log_dirs(&self, id: i32) -> [PathBuf; 3] {
         ["a", "b", "c"].map(|name| match (id, name) {
             (WITH_DISK, "c") => self.disk.mount_point().join(name),
-            _ => self.home.join(format!("{id}/{name}")),
+            _ => self.nodes.dir(id).join(name),
         })
     }
 
@@ -175,70 +149,34 @@ impl Cluster {
         dirs.filter(|dir| dir.join(partition.name()).exists()).collect()
     }
 
-    fn address(&self, id: i32) -> String {
-        format!("127.0.0.1:{}", self.port + id)
-    }
-
     /// The addresses clients start with.
     pub(super) fn bootstrap(&self) -> String {
-        VOTERS.map(|id| self.address(id)).join(",")
+        VOTERS.map(|id| self.nodes.address(id)).join(",")
     }
 
-    pub(super) fn ids(&self) -> Vec<i32> {
-        self.nodes.keys().copied().collect()
-    }
-
-    pub(super) fn node(&mut self, id: i32) -> Result<&mut Node> {
-        self.nodes
-            .get_mut(&id)
-            .with_context(|| format!("there is no node {id}"))
-    }
-
-    /// Has a node stop in order.
-    pub(super) fn stop(&mut self, id: i32) -> Result<()> {
-        self.node(id)?.signal(Signal::TERM)?;
-        self.wait_for_stop(id)
-    }
-
-    /// The same for one that has been asked.
+    /// Waits for the end of a controlled shutdown, and logs it.
     pub(super) fn wait_for_stop(&mut self, id: i32) -> Result<()> {
-        let status = self.node(id)?.wait_for_end(PATIENCE)?;
-        ensure!(status.success(), "node {id} stopped with {status}");
-        note(&self.home, &format!("node {id} has stopped"))
-    }
-
-    /// Waits until each node has said that it serves; none may have ended.
-    pub(super) fn wait_until_serving(&mut self) -> Result<()> {
-        for (id, node) in &mut self.nodes {
-            node.wait_until_serving().with_context(|| format!("node {id}"))?;
-            ensure!(node.is_running(), "node {id} has ended by itself");
-        }
-        Ok(())
+        self.nodes.wait_for_stop(id)?;
+        note(&self.nodes.home, &format!("node {id} has stopped"))
     }
 
     /// The nodes whose process is not there.
     pub(super) fn ended(&mut self) -> Vec<i32> {
-        let nodes = self.nodes.iter_mut();
-        nodes
-            .filter_map(|(id, node)| (!node.is_running()).then_some(*id))
-            .collect()
+        let mut ids = self.nodes.ids();
+        ids.retain(|id| !self.nodes.node(*id).is_ok_and(Node::is_running));
+        ids
     }
 
     /// All partitions, as the first node has them.
     pub(super) fn partitions(&self) -> Result<Vec<Partition>> {
-        layout::partitions(&self.address(1), None)
+        layout::partitions(&self.nodes.address(1), None)
     }
 
-    /// Waits until nothing moves and all copies are in sync, in the eyes of every node and of `cluster health`.
-    pub(super) fn wait_until_whole(&mut self) -> Result<()> {
-        self.wait_until_serving()?;
-        patiently(PATIENCE, LOOK, || {
-            for id in self.nodes.keys() {
-                let all = layout::partitions(&self.address(*id), None)?;
-                if let Some(lacking) = all.iter().find(|it| !it.is_whole() || it.replicas.len() != 3) {
-                    bail!("node {id} has {lacking:?}");
-                }
-            }
+    /// Waits until nothing moves and all replicas are in the ISR, according to every node and to `cluster health`.
+    pub(super) fn wait_until_in_sync(&mut self) -> Result<()> {
+        self.nodes.wait_until_serving()?;
+        retry(TIMEOUT, POLL_INTERVAL, || {
+            self.nodes.check_three_replicas()?;
             self.must("cluster health").map(|_| ())
         })
     }
@@ -246,18 +184,17 @@ impl Cluster {
     /// Starts a command, of which one runs at a time.
     pub(super) fn begin(&self, words: &str) -> Result<Call> {
         let line = format!("gracchus {words} -b {}", self.bootstrap());
-        note(&self.home, &format!("$ {line}"))?;
-        let child = Command::new(self.binary.canonicalize()?)
-            .args(line.split(' ').skip(1))
-            .current_dir(&self.home)
+        note(&self.nodes.home, &format!("$ {line}"))?;
+        let child = cli(&self.nodes.binary.canonicalize()?, &self.bootstrap(), words)
+            .current_dir(&self.nodes.home)
             .stdin(Stdio::null())
-            .stdout(output_file(&self.home.join("stdout"))?)
-            .stderr(output_file(&self.home.join("stderr"))?)
+            .stdout(output_file(&self.nodes.home.join("stdout"))?)
+            .stderr(output_file(&self.nodes.home.join("stderr"))?)
             .spawn()?;
         Ok(Call {
-            child,
+            child: Owned(child),
             line,
-            home: self.home.clone(),
+            home: self.nodes.home.clone(),
         })
     }
 
@@ -276,7 +213,7 @@ impl Cluster {
 
     /// The node that is the active controller.
     pub(super) fn controller(&self) -> Result<i32> {
-        patiently(PATIENCE, LOOK, || {
+        retry(TIMEOUT, POLL_INTERVAL, || {
             let quorum = self.ask("quorum describe")?;
             let leader = VOTERS.into_iter().find(|id| quorum["leader"] == *id);
             leader.with_context(|| format!("nobody leads {quorum}"))
@@ -285,7 +222,7 @@ impl Cluster {
 
     /// Has `partition verify` compare all copies. One that has fallen out of sync for a moment is waited for.
     pub(super) fn verify(&self) -> Result<()> {
-        let outcome = patiently(PATIENCE, LOOK, || {
+        let outcome = retry(TIMEOUT, POLL_INTERVAL, || {
             let outcome = self.begin("partition verify -o json")?.finish()?;
             let told: Value = serde_json::from_str(&outcome.printed).unwrap_or_default();
             let differs = told["different"].as_array().is_some_and(|all| !all.is_empty());
@@ -298,16 +235,17 @@ impl Cluster {
 
     /// Stops all nodes, and looks at their files: each replica lies in one directory, and has the bytes of the others.
     pub(super) fn stop_and_compare(&mut self) -> Result<()> {
-        self.wait_until_whole()?;
+        self.wait_until_in_sync()?;
         let all = self.partitions()?;
+        self.nodes.iter().try_for_each(|node| node.signal(Signal::TERM))?;
         self.nodes
-            .values()
-            .try_for_each(|node| node.signal(Signal::TERM))?;
-        self.ids().into_iter().try_for_each(|id| self.wait_for_stop(id))?;
+            .ids()
+            .into_iter()
+            .try_for_each(|id| self.wait_for_stop(id))?;
         // Coordinators may write while the nodes stop.
         for partition in all.iter().filter(|it| !it.topic.starts_with("__")) {
             let (name, mut logs) = (partition.name(), Vec::new());
-            for id in self.ids() {
+            for id in self.nodes.ids() {
                 let dirs = self.dirs_with(id, partition);
                 ensure!(
                     dirs.len() == usize::from(partition.replicas.contains(&id)),
@@ -331,14 +269,12 @@ impl Cluster {
 
 impl Call {
     pub(super) fn is_running(&mut self) -> bool {
-        matches!(self.child.try_wait(), Ok(None))
+        matches!(self.child.0.try_wait(), Ok(None))
     }
 
     /// Waits for its end, whichever that is; one that hangs is an error.
     pub(super) fn finish(mut self) -> Result<Outcome> {
-        let ended = patiently(2 * PATIENCE, Duration::from_millis(10), || {
-            self.child.try_wait()?.context("it still runs")
-        });
+        let ended = self.child.wait_for(2 * TIMEOUT, Duration::from_millis(10))?;
         let printed = fs::read_to_string(self.home.join("stdout"))?;
         let said = fs::read_to_string(self.home.join("stderr"))? + &printed;
         let said: String = said.trim().chars().take(4000).collect();
@@ -350,39 +286,4 @@ impl Call {
             story: format!("`{}` ended with {status}: {said}", self.line),
         })
     }
-}
-
-impl Drop for Call {
-    fn drop(&mut self) {
-        // Gone already, unless it hangs.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
-    }
-}
-
-/// Adds to `commands.log`, with the time of day as the nodes log it.
-pub(super) fn note(home: &Path, what: &str) -> Result<()> {
-    let path = home.join("commands.log");
-    let mut log = OpenOptions::new().create(true).append(true).open(path)?;
-    let ms = now_ms();
-    let (hours, minutes, seconds) = (ms / 3_600_000 % 24, ms / 60_000 % 60, ms / 1000 % 60);
-    Ok(writeln!(
-        log,
-        "{hours:02}:{minutes:02}:{seconds:02}.{:03} {what}",
-        ms % 1000
-    )?)
-}
-
-/// The first of ten ports that no other cluster of this program has. They lie below those that the system gives to whoever
-/// connects: one is still free when its node comes back.
-fn free_ports() -> Result<i32> {
-    static TAKEN: AtomicU32 = AtomicU32::new(0);
-    for _ in 0..200 {
-        let number = (std::process::id() + TAKEN.fetch_add(1, Ordering::Relaxed)) % 200;
-        let first = 21_000 + 10 * u16::try_from(number)?;
-        if (first..first + 10).all(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port)).is_ok()) {
-            return Ok(first.into());
-        }
-    }
-    bail!("no free ports between 21000 and 23000")
 }

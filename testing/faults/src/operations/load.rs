@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use harness::history::{Anomaly, Broken};
-use harness::time::{now_ms, patiently};
+use harness::time::{now_ms, retry};
 
-use super::cluster::{Cluster, PATIENCE};
+use super::cluster::{Cluster, TIMEOUT};
 use crate::rolling::{Client, make_topic};
 
 /// What franz-go tells its application when its coordinator is dead, and not replaced yet. It joins again by itself.
@@ -37,8 +37,14 @@ impl Load {
     pub(super) fn start(cluster: &Cluster, names: &[&'static str], pace_ms: u64) -> Result<Load> {
         let (bootstrap, mut clients) = (cluster.bootstrap(), Vec::new());
         for name in names.iter().copied() {
-            make_topic(&cluster.binary, &bootstrap, name)?;
-            let client = Client::start_paced(name, &cluster.binary, &bootstrap, &cluster.home, pace_ms)?;
+            make_topic(&cluster.nodes.binary, &bootstrap, name)?;
+            let client = Client::start_paced(
+                name,
+                &cluster.nodes.binary,
+                &bootstrap,
+                &cluster.nodes.home,
+                pace_ms,
+            )?;
             clients.push((client, 0));
         }
         clients
@@ -51,7 +57,7 @@ impl Load {
     pub(super) fn wait_for_writes(&mut self) -> Result<()> {
         let since = now_ms();
         for (client, _) in &mut self.0 {
-            patiently(PATIENCE, Duration::from_millis(50), || {
+            retry(TIMEOUT, Duration::from_millis(50), || {
                 client.hear()?;
                 let silent = client.told.silent_since(since);
                 ensure!(

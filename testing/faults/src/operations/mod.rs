@@ -22,11 +22,11 @@ use clap::{Args, ValueEnum as _};
 use harness::history::{Anomaly, Broken};
 use harness::node::fresh_dir;
 use harness::random::Random;
-use harness::time::{now_ms, patiently};
+use harness::time::{now_ms, retry};
 
 use crate::power::Image;
 use crate::rolling::{NAMES, make_topic};
-use cluster::{Cluster, LOOK, PATIENCE};
+use cluster::{Cluster, POLL_INTERVAL, TIMEOUT};
 use ledger::{CONTROL, Ledger, Measured, RECORDS, Round};
 use load::{Load, tells_of_a_kill};
 use steps::{Operator, Role, Step, items};
@@ -291,7 +291,7 @@ impl Campaign<'_> {
             "perf produce {BULK} --records {records} --keys {records} --size 1000 --acks all"
         ))?;
         let load = Load::start(&cluster, &NAMES, pace_ms)?;
-        cluster.wait_until_whole()?;
+        cluster.wait_until_in_sync()?;
         Ok((Operator::new(cluster, load, random), records))
     }
 
@@ -375,7 +375,7 @@ impl Campaign<'_> {
         cluster.must("topic delete rolling-librdkafka")?;
         make_topic(self.binary, &cluster.bootstrap(), "librdkafka")?;
         for _ in 0..2 {
-            patiently(PATIENCE, LOOK, || {
+            retry(TIMEOUT, POLL_INTERVAL, || {
                 cluster.must("produce rolling-librdkafka --partition 0 --value twice.0")
             })?;
         }

@@ -12,12 +12,13 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::ValueEnum;
 use harness::coordination::is_zookeeper;
 use harness::layout::Partition;
+use harness::program::note;
 use harness::random::Random;
-use harness::time::patiently;
+use harness::time::retry;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, FOURTH, LOOK, PATIENCE, SESSION_MS, VOTERS, WITH_DISK, note};
+use super::cluster::{Cluster, FOURTH, POLL_INTERVAL, SESSION_MS, TIMEOUT, VOTERS, WITH_DISK};
 use super::load::Load;
 
 /// Between two looks for a moment that is soon over.
@@ -97,7 +98,7 @@ impl Operator {
     /// Takes a step until the cluster is whole again. Says who was killed: nobody, if the step was over too soon.
     pub(super) fn take(&mut self, step: Step, target: Option<Role>) -> Result<Option<String>> {
         (self.target, self.killed) = (target, None);
-        note(&self.cluster.home, &format!("== {}", step.name()))?;
+        note(&self.cluster.nodes.home, &format!("== {}", step.name()))?;
         match step {
             Step::Join => self.join(),
             Step::Move => self.move_to_fourth(),
@@ -107,9 +108,9 @@ impl Operator {
             Step::Directories => self.change_directories(),
             Step::Restart => self.restart(),
         }?;
-        self.cluster.wait_until_whole()?;
+        self.cluster.wait_until_in_sync()?;
         // Else one node would soon lead everything.
-        patiently(PATIENCE, LOOK, || self.cluster.must("partition elect"))?;
+        retry(TIMEOUT, POLL_INTERVAL, || self.cluster.must("partition elect"))?;
         self.load.wait_for_writes()?;
         Ok(self.killed.take())
     }
@@ -127,20 +128,20 @@ impl Operator {
     /// Kills a node, and launches it again: before its session is over, or after.
     fn strike(&mut self, id: i32, moment: &str) -> Result<()> {
         ensure!(
-            self.cluster.node(id)?.is_running(),
+            self.cluster.nodes.node(id)?.is_running(),
             "node {id} has ended by itself"
         );
-        self.cluster.node(id)?.kill()?;
+        self.cluster.nodes.node(id)?.kill()?;
         let away = match self.random.below(2) {
             0 => self.random.ms(0, 500),
             _ => self.random.ms(SESSION_MS, SESSION_MS + 1000),
         };
         let role = self.target.take().context("nobody was to be killed")?;
         let what = format!("node {id} ({role:?}) was killed for {away:?} {moment}");
-        note(&self.cluster.home, &what)?;
+        note(&self.cluster.nodes.home, &what)?;
         self.killed = Some(what);
         sleep(away);
-        self.cluster.node(id)?.launch()
+        self.cluster.nodes.node(id)?.launch()
     }
 
     fn voter_beside(&mut self, id: i32) -> i32 {
@@ -153,8 +154,8 @@ impl Operator {
         self.cluster.launch_fourth()?;
         if let Some(victim) = victim {
             // It writes down what it was told; then it formats, follows the log, and registers.
-            let file = self.cluster.node(FOURTH)?.properties();
-            patiently(PATIENCE, GLANCE, || {
+            let file = self.cluster.nodes.node(FOURTH)?.properties();
+            retry(TIMEOUT, GLANCE, || {
                 let has_asked = fs::read_to_string(&file)?.contains("controller.quorum.");
                 ensure!(
                     has_asked || is_zookeeper(),
@@ -163,17 +164,17 @@ impl Operator {
                 Ok(())
             })?;
             sleep(self.random.ms(0, 100));
-            if !self.cluster.node(FOURTH)?.serves()? {
+            if !self.cluster.nodes.node(FOURTH)?.serves()? {
                 self.strike(victim, "while the new node started")?;
             }
         }
-        self.cluster.wait_until_serving()?;
+        self.cluster.nodes.wait_until_serving()?;
         self.next = Step::Move;
         self.wait_for_brokers(4)
     }
 
     fn wait_for_brokers(&self, wanted: usize) -> Result<()> {
-        patiently(PATIENCE, LOOK, || {
+        retry(TIMEOUT, POLL_INTERVAL, || {
             let list = self.cluster.ask("broker list")?;
             let states: Vec<&Value> = items(&list["brokers"]).map(|it| &it["state"]).collect();
             let are_up = states.len() == wanted && states.iter().all(|state| **state == "up");
@@ -197,7 +198,7 @@ impl Operator {
         self.strike_while_moving(None)?;
         self.cluster.must("partition moves --wait")?;
         self.next = Step::Drain;
-        patiently(PATIENCE, LOOK, || {
+        retry(TIMEOUT, POLL_INTERVAL, || {
             let now = self.cluster.partitions()?;
             let has_arrived = |it: &&Partition| it.replicas.len() == 3 && it.replicas.contains(&FOURTH);
             let arrived = now.iter().filter(has_arrived).count();
@@ -212,7 +213,7 @@ impl Operator {
 
     fn move_by_plan(&self, partitions: Vec<Value>) -> Result<()> {
         let plan = json!({ "version": 1, "partitions": Value::Array(partitions) });
-        fs::write(self.cluster.home.join("plan.json"), plan.to_string())?;
+        fs::write(self.cluster.nodes.home.join("plan.json"), plan.to_string())?;
         self.cluster.must("partition move --plan plan.json --no-wait")?;
         Ok(())
     }
@@ -232,7 +233,7 @@ impl Operator {
             found.context("nothing moves")
         };
         // The balancer may rest for ten seconds before it begins.
-        if patiently(Duration::from_secs(20), 10 * GLANCE, || moving(&self.cluster)).is_err() {
+        if retry(Duration::from_secs(20), 10 * GLANCE, || moving(&self.cluster)).is_err() {
             return Ok(());
         }
         sleep(self.random.ms(0, 700));
@@ -242,7 +243,7 @@ impl Operator {
         {
             self.strike(victim, &format!("while {name} moved"))?;
         }
-        self.cluster.wait_until_serving()
+        self.cluster.nodes.wait_until_serving()
     }
 
     fn drain(&mut self) -> Result<()> {
@@ -260,7 +261,7 @@ impl Operator {
     fn stop_when_allowed(&mut self, id: i32) -> Result<()> {
         self.cluster
             .must(&format!("cluster can-restart {id} --wait 3m"))?;
-        self.cluster.node(id)?.signal(Signal::TERM)
+        self.cluster.nodes.node(id)?.signal(Signal::TERM)
     }
 
     /// Undisturbed it is the active one.
@@ -276,10 +277,11 @@ impl Operator {
             return self.start_empty(id);
         }
         self.cluster
+            .nodes
             .node(id)?
             .format_with(&["--no-initial-controllers"])?;
-        self.cluster.node(id)?.launch()?;
-        let directory = patiently(PATIENCE, LOOK, || {
+        self.cluster.nodes.node(id)?.launch()?;
+        let directory = retry(TIMEOUT, POLL_INTERVAL, || {
             let quorum = self.cluster.ask("quorum describe")?;
             let new = items(&quorum["replicas"]).find(|it| it["node"] == id && it["role"] == "observer");
             let directory = new.map(|it| it["directory"].clone());
@@ -297,7 +299,7 @@ impl Operator {
             }
             // It may fail with the node that it had asked, and is run again.
             call.finish()?;
-            self.cluster.wait_until_serving()?;
+            self.cluster.nodes.wait_until_serving()?;
         }
         self.cluster.must(&add)?;
         let quorum = self.cluster.ask("quorum describe")?;
@@ -318,10 +320,10 @@ impl Operator {
     fn start_empty(&mut self, id: i32) -> Result<()> {
         let gives = self.voter_beside(id);
         let victim = self.victim(gives, id)?;
-        self.cluster.node(id)?.launch()?;
+        self.cluster.nodes.node(id)?.launch()?;
         sleep(self.random.ms(0, 150));
         match victim {
-            Some(victim) if !self.cluster.node(id)?.serves()? => {
+            Some(victim) if !self.cluster.nodes.node(id)?.serves()? => {
                 self.strike(victim, &format!("while node {id} started with empty disks"))
             }
             _ => Ok(()),
@@ -333,7 +335,7 @@ impl Operator {
         let gives = self.voter_beside(WITH_DISK);
         let victim = self.victim(gives, WITH_DISK)?;
         let is_early = self.random.below(2) == 0;
-        note(&self.cluster.home, "the disk dies")?;
+        note(&self.cluster.nodes.home, "the disk dies")?;
         self.cluster.disk.cut(None)?;
         let lacks = |cluster: &Cluster| -> Result<()> {
             let is_out =
@@ -344,20 +346,21 @@ impl Operator {
             );
             Ok(())
         };
-        patiently(PATIENCE, LOOK, || lacks(&self.cluster))?;
+        retry(TIMEOUT, POLL_INTERVAL, || lacks(&self.cluster))?;
         if let Some(victim) = victim.filter(|_| is_early) {
             self.strike(victim, "while the disk was dead")?;
         }
-        self.cluster.wait_until_serving()?;
+        self.cluster.nodes.wait_until_serving()?;
         self.load.wait_for_writes()?;
-        patiently(PATIENCE, LOOK, || {
+        retry(TIMEOUT, POLL_INTERVAL, || {
             let health = self.cluster.begin("cluster health")?.finish()?;
             let names_it = health.code == Some(3) && health.printed.contains("mnt/c");
             ensure!(names_it, "the dead disk is not named: {}", health.story);
             Ok(())
         })?;
-        patiently(PATIENCE, LOOK, || self.cluster.disk.remount()).context("the dead disk is not let go")?;
-        note(&self.cluster.home, "the disk is back")?;
+        retry(TIMEOUT, POLL_INTERVAL, || self.cluster.disk.remount())
+            .context("the dead disk is not let go")?;
+        note(&self.cluster.nodes.home, "the disk is back")?;
         if let Some(victim) = victim.filter(|_| !is_early) {
             sleep(self.random.ms(0, 400));
             if lacks(&self.cluster).is_ok() {
@@ -413,15 +416,15 @@ impl Operator {
                     &format!("while replicas of node {id} changed directories"),
                 )?;
             }
-            self.cluster.wait_until_serving()?;
+            self.cluster.nodes.wait_until_serving()?;
         }
         self.cluster.must("partition moves --wait")?;
-        patiently(PATIENCE, LOOK, || arrived(&self.cluster))
+        retry(TIMEOUT, POLL_INTERVAL, || arrived(&self.cluster))
     }
 
     /// Only `cluster can-restart` says when the next one may go. After a kill one more follows, which shows that it does.
     fn restart(&mut self) -> Result<()> {
-        let mut ids = self.cluster.ids();
+        let mut ids = self.cluster.nodes.ids();
         if self.target.is_some() {
             let first = self.random.of(&VOTERS);
             ids = vec![first, self.voter_beside(first)];
@@ -433,23 +436,23 @@ impl Operator {
             self.stop_when_allowed(id)?;
             if let Some(victim) = victim.filter(|_| is_early) {
                 sleep(self.random.ms(0, 30));
-                if self.cluster.node(id)?.is_running() {
+                if self.cluster.nodes.node(id)?.is_running() {
                     self.strike(victim, &format!("while node {id} stopped"))?;
                     if victim == id {
-                        self.cluster.wait_until_serving()?;
+                        self.cluster.nodes.wait_until_serving()?;
                         continue;
                     }
                 }
             }
             self.cluster.wait_for_stop(id)?;
-            self.cluster.node(id)?.launch()?;
+            self.cluster.nodes.node(id)?.launch()?;
             if let Some(victim) = victim.filter(|_| !is_early) {
                 sleep(self.random.ms(0, 150));
-                if !self.cluster.node(id)?.serves()? {
+                if !self.cluster.nodes.node(id)?.serves()? {
                     self.strike(victim, &format!("while node {id} started"))?;
                 }
             }
-            self.cluster.wait_until_serving()?;
+            self.cluster.nodes.wait_until_serving()?;
         }
         Ok(())
     }

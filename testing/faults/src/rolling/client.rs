@@ -15,13 +15,15 @@
 //! When its input ends it delivers what it still holds, reads on until nothing came for three seconds, and ends.
 
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::process::{Command, Stdio};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
 use harness::history::{Anomaly, Broken, Held, Told};
 use harness::load::{Notes, held};
 use harness::node::output_file;
+use harness::program::Owned;
+use harness::time::wait_until;
 
 /// Those of each client's topic.
 pub(super) const PARTITIONS: usize = 6;
@@ -39,7 +41,7 @@ pub(crate) const NAMES: [&str; 5] = ["librdkafka", "java", "franz-go", "kafka-py
 pub(crate) struct Client {
     pub(crate) name: &'static str,
     topic: String,
-    child: Child,
+    child: Owned,
     notes: Notes,
     log: PathBuf,
     pub(crate) told: Told,
@@ -76,7 +78,7 @@ impl Client {
         Ok(Client {
             name,
             topic,
-            child,
+            child: Owned(child),
             notes: Notes::new(notes),
             log,
             told: Told::new(PARTITIONS),
@@ -92,20 +94,22 @@ impl Client {
 
     /// Waits until every partition was written and read.
     pub(crate) fn wait_for_records(&mut self) -> Result<()> {
-        let deadline = Instant::now() + BEGIN_MAX;
-        while !self.told.silent_since(1).is_empty() || self.told.read_pauses_since(1).len() < PARTITIONS {
+        let has_begun = wait_until(BEGIN_MAX, Duration::from_millis(50), || {
             self.hear()?;
-            if Instant::now() > deadline {
-                bail!("{} does not begin; see {}", self.name, self.log.display());
-            }
-            std::thread::sleep(Duration::from_millis(50));
-        }
+            Ok(self.told.silent_since(1).is_empty() && self.told.read_pauses_since(1).len() >= PARTITIONS)
+        })?;
+        ensure!(
+            has_begun,
+            "{} does not begin; see {}",
+            self.name,
+            self.log.display()
+        );
         Ok(())
     }
 
     /// Hears what it was told since the last time.
     pub(crate) fn hear(&mut self) -> Result<()> {
-        if let Some(status) = self.child.try_wait()? {
+        if let Some(status) = self.child.0.try_wait()? {
             bail!(
                 "{} ended by itself ({status}); see {}",
                 self.name,
@@ -117,33 +121,18 @@ impl Client {
 
     /// Has it end, and holds what it was told against what the cluster has.
     pub(crate) fn judge(&mut self, bootstrap: &str) -> Result<Vec<Broken>> {
-        drop(self.child.stdin.take());
-        let deadline = Instant::now() + END_MAX;
-        let ended = loop {
-            match self.child.try_wait()? {
-                Some(status) => break status.success(),
-                None if Instant::now() > deadline => break false,
-                None => std::thread::sleep(Duration::from_millis(50)),
-            }
-        };
+        drop(self.child.0.stdin.take());
+        let status = self.child.wait_for(END_MAX, Duration::from_millis(50))?;
         self.notes.hear(&mut self.told)?;
         let held: Held = held(bootstrap, &[&format!("{}:{PARTITIONS}", self.topic)])?;
         let mut broken = self.told.judge(&held);
         broken.extend(self.told.judge_rest(&held));
-        if !ended {
+        if !status.is_some_and(|status| status.success()) {
             broken.push(Broken {
                 anomaly: Anomaly::Ended,
                 what: format!("{} did not end in order; see {}", self.name, self.log.display()),
             });
         }
         Ok(broken)
-    }
-}
-
-impl Drop for Client {
-    fn drop(&mut self) {
-        // Already gone after `judge`, unless it hangs.
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }

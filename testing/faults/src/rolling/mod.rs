@@ -8,17 +8,19 @@ mod client;
 pub mod upgrade;
 
 use std::path::Path;
-use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 pub(crate) use client::{Client, NAMES};
-use client::{PACE_MS, PARTITIONS};
+use harness::cluster::Cluster;
+use harness::cluster::IDS;
 use harness::history::Broken;
 use harness::node::fresh_dir;
-use harness::three::Three;
+use harness::program::{Printed as _, cli};
 use harness::time::now_ms;
+
+use client::{PACE_MS, PARTITIONS};
 
 /// Which clients, and how often.
 #[derive(Args)]
@@ -37,9 +39,6 @@ pub struct Options {
 const PAUSE_MAX_MS: u64 = 1000;
 /// Between the moment when all is whole and the next restart.
 const REST: Duration = Duration::from_secs(3);
-/// The longest that a cluster may take until all copies are in sync.
-const WHOLE_MAX: Duration = Duration::from_secs(120);
-
 /// The longest pauses of all partitions around restarts, in milliseconds, the shortest first.
 #[derive(Clone, Debug, Default)]
 struct Pauses(Vec<u64>);
@@ -82,9 +81,9 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     let known = |name: &String| NAMES.contains(&name.as_str());
     ensure!(options.names.iter().all(known), "there are {}", NAMES.join(", "));
     let home = fresh_dir(&work.join("rolling"))?;
-    let mut three = match options.kafka {
-        true => Three::start_kafka(&home, &["default.replication.factor=3"])?,
-        false => Three::start(
+    let mut cluster = match options.kafka {
+        true => Cluster::start_kafka(binary, &home, &["default.replication.factor=3"])?,
+        false => Cluster::start(
             binary,
             &home,
             &["default.replication.factor=3\noffsets.topic.replication.factor=3"],
@@ -93,8 +92,8 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     let mut all = Vec::new();
     for name in NAMES {
         if options.names.is_empty() || options.names.iter().any(|wanted| wanted == name) {
-            make_topic(binary, &three.bootstrap(), name)?;
-            let mut client = Client::start(name, binary, &three.bootstrap(), &home)?;
+            make_topic(binary, &cluster.bootstrap(), name)?;
+            let mut client = Client::start(name, binary, &cluster.bootstrap(), &home)?;
             client.wait_for_records()?;
             println!("{name} writes and reads");
             all.push(Seen {
@@ -113,23 +112,22 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         seen.usual.add(&seen.client.told.pauses_since(quiet_ms));
     }
     for pass in 1..=options.passes {
-        for node in 0..3 {
+        for node in IDS {
             let began = Instant::now();
             let pauses = around(&mut all, || {
-                three.restart(node)?;
-                wait_until_whole(binary, &three.bootstrap())
+                cluster.restart(node)?;
+                cluster.wait_until_healthy()
             })?;
             let whole_ms = began.elapsed().saturating_sub(REST).as_millis();
             println!(
-                "pass {pass}, node {}: whole after {whole_ms} ms; at most without a write/read: {pauses}",
-                node + 1
+                "pass {pass}, node {node}: whole after {whole_ms} ms; at most without a write/read: {pauses}"
             );
         }
     }
     for seen in &mut all {
-        seen.broken = seen.client.judge(&three.bootstrap())?;
+        seen.broken = seen.client.judge(&cluster.bootstrap())?;
     }
-    let can_fail = options.kafka || shows_a_kill(binary, &mut three, &home)?;
+    let can_fail = options.kafka || shows_a_kill(binary, &mut cluster, &home)?;
     report(&all, options.passes);
     let is_good = |seen: &Seen| {
         seen.broken.is_empty()
@@ -156,14 +154,14 @@ fn around(all: &mut [Seen], work: impl FnOnce() -> Result<()>) -> Result<String>
 }
 
 /// The negative control: others lead only once the session of a killed node has run out, and the measure must say so.
-fn shows_a_kill(binary: &Path, three: &mut Three, home: &Path) -> Result<bool> {
+fn shows_a_kill(binary: &Path, cluster: &mut Cluster, home: &Path) -> Result<bool> {
     let home = fresh_dir(&home.join("control"))?;
-    make_topic(binary, &three.bootstrap(), "librdkafka")?;
-    let mut client = Client::start("librdkafka", binary, &three.bootstrap(), &home)?;
+    make_topic(binary, &cluster.bootstrap(), "librdkafka")?;
+    let mut client = Client::start("librdkafka", binary, &cluster.bootstrap(), &home)?;
     client.wait_for_records()?;
     let since = now_ms();
-    three.kill_and_start(0)?;
-    wait_until_whole(binary, &three.bootstrap())?;
+    cluster.kill_for(1, Duration::ZERO)?;
+    cluster.wait_until_healthy()?;
     std::thread::sleep(REST);
     client.hear()?;
     let longest = Pauses::default().add(&client.told.pauses_since(since));
@@ -193,38 +191,11 @@ fn report(all: &[Seen], passes: usize) {
 
 /// Makes the topic of a library, unless it is there.
 pub(crate) fn make_topic(binary: &Path, bootstrap: &str, name: &str) -> Result<()> {
-    let status = Command::new(binary)
-        .args(["topic", "create", &format!("rolling-{name}"), "--if-not-exists"])
-        .args([
-            "--partitions",
-            &PARTITIONS.to_string(),
-            "--replication-factor",
-            "3",
-        ])
-        .args(["--bootstrap-server", bootstrap])
-        .stdout(Stdio::null())
-        .status()
-        .context("cannot run the binary")?;
-    ensure!(status.success(), "no topic for {name}");
-    Ok(())
-}
-
-/// Waits until every node serves and all copies are in sync: when an operator goes on with the next node.
-pub(crate) fn wait_until_whole(binary: &Path, bootstrap: &str) -> Result<()> {
-    let deadline = Instant::now() + WHOLE_MAX;
-    loop {
-        let output = Command::new(binary)
-            .args(["cluster", "health", "--bootstrap-server", bootstrap])
-            .output()?;
-        if output.status.success() {
-            return Ok(());
-        }
-        if Instant::now() > deadline {
-            let told = String::from_utf8_lossy(&output.stdout).into_owned();
-            bail!("not whole after {WHOLE_MAX:?}: {}", told.trim());
-        }
-        std::thread::sleep(Duration::from_millis(100));
-    }
+    let create = format!(
+        "topic create rolling-{name} --if-not-exists --partitions {PARTITIONS} --replication-factor 3"
+    );
+    let created = cli(binary, bootstrap, &create).printed();
+    created.map(drop).with_context(|| format!("no topic for {name}"))
 }
 
 #[cfg(test)]

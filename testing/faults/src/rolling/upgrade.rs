@@ -7,15 +7,15 @@
 //! formats neither is refused, and the row says so.
 
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
+use harness::cluster::Cluster;
 use harness::node::fresh_dir;
-use harness::three::Three;
 
 use super::client::Client;
-use super::{make_topic, wait_until_whole};
+use super::make_topic;
 
 const CLIENT: &str = "librdkafka";
 /// What a version says of a level that it does not know.
@@ -37,9 +37,8 @@ enum End {
 }
 
 struct Run {
-    three: Three,
+    cluster: Cluster,
     previous: PathBuf,
-    this: PathBuf,
     restarts: usize,
 }
 
@@ -52,25 +51,30 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         .context("--previous names no file")?;
     let settings =
         ["default.replication.factor=3\noffsets.topic.replication.factor=3\nmin.insync.replicas=2"];
+    let this = binary.canonicalize()?;
     let mut run = Run {
-        three: Three::start(&previous, &home, &settings)?,
+        cluster: Cluster::start_with(&this, &home, 1, [&*previous; 3], &[], &settings)?,
         previous: previous.clone(),
-        this: binary.canonicalize()?,
         restarts: 0,
     };
-    let (this, bootstrap) = (run.this.clone(), run.three.bootstrap());
+    let bootstrap = run.cluster.bootstrap();
     make_topic(binary, &bootstrap, CLIENT)?;
     let mut client = Client::start(CLIENT, binary, &bootstrap, &home)?;
     client.wait_for_records()?;
 
-    run.roll(&[0, 1, 2], &this, End::Stop)?;
+    run.roll(&[1, 2, 3], &this, End::Stop)?;
     run.use_what_is_new()?;
-    run.roll(&[0], &previous, End::Kill)?;
-    run.roll(&[1, 2], &previous, End::Stop)?;
-    run.roll(&[0], &this, End::Kill)?;
-    run.roll(&[1], &this, End::Stop)?;
-    let was_refused = !run.tool("upgrade finalize --dry-run")?.status.success();
+    run.roll(&[1], &previous, End::Kill)?;
+    run.roll(&[2, 3], &previous, End::Stop)?;
+    run.roll(&[1], &this, End::Kill)?;
     run.roll(&[2], &this, End::Stop)?;
+    let was_refused = !run
+        .cluster
+        .command("upgrade finalize --dry-run")
+        .output()?
+        .status
+        .success();
+    run.roll(&[3], &this, End::Stop)?;
     let differs = run.finalise_and_undo()?;
     ensure!(
         differs == was_refused,
@@ -92,17 +96,8 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
 }
 
 impl Run {
-    fn tool(&self, words: &str) -> Result<Output> {
-        let mut command = Command::new(&self.this);
-        command
-            .args(words.split(' '))
-            .arg("-b")
-            .arg(self.three.bootstrap());
-        Ok(command.output()?)
-    }
-
     fn must(&self, words: &str) -> Result<()> {
-        let output = self.tool(words)?;
+        let output = self.cluster.command(words).output()?;
         let said = [output.stdout, output.stderr].concat();
         ensure!(
             output.status.success(),
@@ -112,21 +107,24 @@ impl Run {
         Ok(())
     }
 
-    /// Hands nodes, counted from 0, to a binary, as an operator would.
-    fn roll(&mut self, numbers: &[usize], binary: &Path, end: End) -> Result<()> {
-        for number in numbers.iter().copied() {
-            let asked = self.tool(&format!("cluster can-restart {} --wait 2m", number + 1))?;
+    /// Restarts nodes on another binary, one at a time, as an operator would.
+    fn roll(&mut self, ids: &[i32], binary: &Path, end: End) -> Result<()> {
+        for &id in ids {
+            let asked = self
+                .cluster
+                .command(&format!("cluster can-restart {id} --wait 2m"))
+                .output()?;
             // A controller of the previous version may not know the question.
             let said = String::from_utf8_lossy(&asked.stdout);
             ensure!(asked.status.code() != Some(3), "{}", said.trim());
-            self.three.node(number)?.hand_to(binary);
+            self.cluster.node(id)?.hand_to(binary);
             match end {
-                End::Stop => self.three.restart(number)?,
-                End::Kill => self.three.kill_and_start(number)?,
+                End::Stop => self.cluster.restart(id)?,
+                End::Kill => self.cluster.kill_for(id, Duration::ZERO)?,
             }
-            wait_until_whole(&self.this, &self.three.bootstrap())?;
+            self.cluster.wait_until_healthy()?;
             self.restarts += 1;
-            println!("node {} runs {}", number + 1, binary.display());
+            println!("node {id} runs {}", binary.display());
         }
         Ok(())
     }
@@ -141,8 +139,8 @@ impl Run {
     /// Yields whether the previous version refused to start meanwhile.
     fn finalise_and_undo(&mut self) -> Result<bool> {
         self.must("upgrade finalize")?;
-        let (previous, this) = (self.previous.clone(), self.this.clone());
-        let node = self.three.node(0)?;
+        let (previous, this) = (self.previous.clone(), self.cluster.binary.clone());
+        let node = self.cluster.node(1)?;
         // Whoever has stopped in order has heard of all that was committed before.
         node.stop()?;
         node.hand_to(&previous);
@@ -156,9 +154,9 @@ impl Run {
         }
         node.hand_to(&this);
         node.start()?;
-        wait_until_whole(&this, &self.three.bootstrap())?;
+        self.cluster.wait_until_healthy()?;
         self.must("upgrade undo")?;
-        self.roll(&[0, 1, 2], &previous, End::Stop)?;
+        self.roll(&[1, 2, 3], &previous, End::Stop)?;
         Ok(refusal.is_some())
     }
 }

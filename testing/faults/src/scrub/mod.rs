@@ -9,16 +9,17 @@ mod harm;
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
+use harness::cluster::Cluster;
 use harness::node::{Node, files_of, fresh_dir};
-use harness::program::Printed as _;
+use harness::program::{Printed as _, cli};
 use harness::random::Random;
 use harness::replicas;
-use harness::three::Three;
+use harness::time::wait_until;
 
 use harm::HARMS;
 
@@ -80,13 +81,13 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         );
         is_clean
     };
-    let three = Three::start(binary, &home, &SETTINGS)?;
+    let cluster = Cluster::start(binary, &home, &SETTINGS)?;
     let is_clean = play(
         "three nodes",
-        three.bootstrap(),
+        cluster.bootstrap(),
         ["1", "2", "3"].map(|id| home.join(id)).into(),
     );
-    drop(three);
+    drop(cluster);
     let home = home.join("single");
     let node = Node::with_id(1, binary, &home, &home.join("data"), &SETTINGS)?.serving()?;
     Ok(play("one node", node.bootstrap().to_owned(), vec![home]) && is_clean)
@@ -205,18 +206,17 @@ impl Stage<'_> {
 
     /// What a tool prints.
     fn call(&self, words: &str, input: Stdio) -> Result<String> {
-        let mut command = Command::new(self.binary);
-        command.args(words.split(' ')).args(["-b", &self.bootstrap]);
-        command.stdin(input).printed()
+        cli(self.binary, &self.bootstrap, words).stdin(input).printed()
     }
 }
 
 /// Waits until the log of a node says something of a file.
 fn wait_for(home: &Path, file: &Path, words: &str) -> Result<()> {
-    let (line, began) = (format!("{} {words}", file.display()), Instant::now());
-    while !fs::read_to_string(home.join("server.log"))?.contains(&line) {
-        ensure!(began.elapsed() < PATIENCE, "the log does not say that it {words}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
+    let line = format!("{} {words}", file.display());
+    let is_logged = || Ok(fs::read_to_string(home.join("server.log"))?.contains(&line));
+    ensure!(
+        wait_until(PATIENCE, Duration::from_millis(50), is_logged)?,
+        "the log does not say that it {words}"
+    );
     Ok(())
 }

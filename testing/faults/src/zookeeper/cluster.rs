@@ -1,29 +1,26 @@
 //! An ensemble, and three nodes whose files know nothing of roles, voters and controller listeners. Nothing is formatted.
 //!
-//! Nodes are counted from 0, and their ids from 1. Each has a way of its own to ZooKeeper.
+//! Each node reaches ZooKeeper through its own relay.
 
-use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
+use harness::cluster::{self, IDS};
 use harness::ensemble::{Ensemble, SERVERS, USER};
-use harness::layout;
-use harness::node::{Node, free_port, fresh_dir};
-use harness::program::Printed as _;
+use harness::node::{Node, fresh_dir};
+use harness::ports::{Addresses, free_port};
+use harness::program::{Printed as _, cli};
 use harness::relay::Relay;
-use harness::three::free_ports;
-use harness::time::patiently;
-use serde_json::Value;
+use harness::time::retry;
+use rustix::process::Signal;
 
-pub(super) const NODES: usize = 3;
 /// Where the cluster lives in the ensemble; nobody has made it.
 pub(super) const ROOT: &str = "/clusters/events";
-/// The longest that anything may take.
-pub(super) const PATIENCE: Duration = Duration::from_secs(90);
-/// Between two looks at the cluster.
-pub(super) const LOOK: Duration = Duration::from_millis(250);
+/// The timeout of every wait.
+pub(super) const TIMEOUT: Duration = Duration::from_secs(90);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 const SETTINGS: &str = "default.replication.factor=3
 min.insync.replicas=2
 offsets.topic.replication.factor=3
@@ -43,20 +40,17 @@ pub(super) enum Access {
 }
 
 pub(super) struct Cluster {
-    pub(super) nodes: Vec<Node>,
-    pub(super) relays: Vec<Relay>,
+    pub(super) nodes: cluster::Cluster,
+    /// By node id.
+    pub(super) relays: BTreeMap<i32, Relay>,
     pub(super) ensemble: Ensemble,
-    /// Where clients reach the nodes.
-    pub(super) addresses: Vec<String>,
     pub(super) session: Duration,
-    pub(super) home: PathBuf,
-    binary: PathBuf,
     access: Access,
 }
 
-/// The id of a node.
-pub(super) fn id_of(number: usize) -> i32 {
-    number as i32 + 1
+/// The id of the node after `id`, wrapping around.
+pub(super) fn next_id(id: i32) -> i32 {
+    id % 3 + 1
 }
 
 /// The line with which a node logs in.
@@ -69,134 +63,94 @@ pub(super) fn login(password: &str) -> String {
 }
 
 impl Cluster {
-    /// Empties `home`, and starts all under it.
+    /// Empties `home`, and starts the ensemble and the nodes in it.
     pub(super) fn start(binary: &Path, home: &Path, access: Access, session: Duration) -> Result<Cluster> {
         let home = fresh_dir(home)?;
         let mut cluster = Cluster {
-            nodes: Vec::new(),
-            relays: Vec::new(),
             ensemble: Ensemble::start(&home.join("ensemble"))?,
-            addresses: Vec::new(),
+            nodes: cluster::Cluster::new(binary, &home, Addresses::for_three(1)?)?,
+            relays: BTreeMap::new(),
             session,
-            home,
-            binary: binary.to_owned(),
             access,
         };
         let servers: Vec<_> = (0..SERVERS).map(|it| cluster.ensemble.address(it)).collect();
-        for (number, port) in (0..NODES).zip(free_ports()?..) {
+        for id in IDS {
             let relay = Relay::start("127.0.0.1", &servers)?;
-            let own = format!(
-                "listeners=PLAINTEXT://127.0.0.1:{port}\nzookeeper.connect={}{ROOT}",
-                relay.addresses()
-            );
-            let mut node = cluster.lay_out(&id_of(number).to_string(), id_of(number), &own)?;
-            node.launch()?;
-            cluster.nodes.push(node);
-            cluster.relays.push(relay);
-            cluster.addresses.push(format!("127.0.0.1:{port}"));
+            let connect = format!("zookeeper.connect={}{ROOT}", relay.addresses());
+            let node = cluster.configure(&cluster.nodes.dir(id), id, cluster.nodes.address(id), &connect)?;
+            cluster.nodes.add(id, node).launch()?;
+            cluster.relays.insert(id, relay);
         }
-        cluster.wait_until_serving()?;
-        cluster.wait_until_whole()?;
+        cluster.nodes.wait_until_serving()?;
+        cluster.wait_until_in_sync()?;
         Ok(cluster)
     }
 
-    fn lay_out(&self, name: &str, id: i32, own: &str) -> Result<Node> {
-        let home = fresh_dir(&self.home.join(name))?;
-        let node = Node::new(&self.binary, &home, &home.join("data"), &[])?;
-        let guard = match self.access {
+    /// Empties `dir`, and writes a server.properties into it that ends with `settings`.
+    fn configure(&self, dir: &Path, id: i32, address: String, settings: &str) -> Result<Node> {
+        let acls = match self.access {
             Access::Open => String::new(),
             Access::Guarded => format!("zookeeper.set.acl=true\n{}\n", login(USER.1)),
         };
-        let file = format!(
-            "broker.id={id}\nlog.dirs={}/data\nzookeeper.session.timeout.ms={}\n{SETTINGS}\n{guard}{own}\n",
-            home.display(),
+        let properties = format!(
+            "broker.id={id}\nlog.dirs={}/data\nzookeeper.session.timeout.ms={}\n{SETTINGS}\n{acls}\
+             listeners=PLAINTEXT://{address}\n{settings}\n",
+            fresh_dir(dir)?.display(),
             self.session.as_millis()
         );
-        fs::write(node.properties(), file)?;
-        Ok(node)
+        Node::with_properties(&self.nodes.binary, dir, address, &properties)
     }
 
-    /// Another node, with empty disks, that is not started. `setting` wins over what the three are told.
+    /// An extra node with empty disks, not started. `setting` overrides the members' settings.
     pub(super) fn stranger(&self, id: i32, path: &str, setting: &str) -> Result<Node> {
-        let (port, servers) = (free_port()?, self.ensemble.connect());
-        let own =
-            format!("listeners=PLAINTEXT://127.0.0.1:{port}\nzookeeper.connect={servers}{path}\n{setting}");
-        self.lay_out("stranger", id, &own)
+        let address = format!("127.0.0.1:{}", free_port()?);
+        let settings = format!("zookeeper.connect={}{path}\n{setting}", self.ensemble.connect());
+        self.configure(&self.nodes.home.join("stranger"), id, address, &settings)
     }
 
-    pub(super) fn data(&self, number: usize) -> PathBuf {
-        self.home.join(format!("{}/data", id_of(number)))
+    /// The nodes' client addresses.
+    pub(super) fn addresses(&self) -> [String; 3] {
+        IDS.map(|id| self.nodes.address(id))
     }
 
-    /// Kills all nodes, and none says anything after another has died.
+    /// Kills all nodes. They are paused first, so that none reacts to another's death.
     pub(super) fn kill_all(&mut self) -> Result<()> {
-        self.wait_until_serving()?;
-        for node in &self.nodes {
-            node.signal(rustix::process::Signal::STOP)?;
-        }
-        self.nodes.iter_mut().try_for_each(Node::kill)
+        self.nodes.resume_all()?;
+        self.nodes.iter().try_for_each(|node| node.signal(Signal::STOP))?;
+        IDS.into_iter().try_for_each(|id| self.nodes.kill(id))
     }
 
-    /// Starts those that were ended here, and waits until all serve. None may have ended by itself.
-    pub(super) fn wait_until_serving(&mut self) -> Result<()> {
-        let mut ended = self.nodes.iter_mut().filter(|node| node.pid().is_none());
-        ended.try_for_each(Node::launch)?;
-        for (id, node) in (1..).zip(&mut self.nodes) {
-            node.wait_until_serving().with_context(|| format!("node {id}"))?;
-            ensure!(node.is_running(), "node {id} has ended by itself");
-        }
-        Ok(())
-    }
-
-    /// Until every node lists all, and has every copy in sync.
-    pub(super) fn wait_until_whole(&self) -> Result<()> {
-        patiently(PATIENCE, LOOK, || {
-            for address in &self.addresses {
-                let seen = layout::metadata(address, None)?;
+    /// Waits until every node lists all brokers, and all replicas in the ISR.
+    pub(super) fn wait_until_in_sync(&self) -> Result<()> {
+        retry(TIMEOUT, POLL_INTERVAL, || {
+            for id in IDS {
+                let brokers = self.nodes.check_in_sync(id)?.brokers;
                 ensure!(
-                    seen.brokers.values().eq(&self.addresses),
-                    "{address} lists {:?}",
-                    seen.brokers
+                    brokers.values().eq(&self.addresses()),
+                    "node {id} lists {brokers:?}"
                 );
-                if let Some(lacking) = seen.partitions.iter().find(|it| !it.is_whole()) {
-                    bail!("{address} has {lacking:?}");
-                }
             }
             Ok(())
         })
     }
 
-    /// Runs a command of ours against one node.
-    pub(super) fn command(&self, number: usize, words: &str) -> Result<String> {
-        let mut command = Command::new(&self.binary);
-        command
-            .args(words.split(' '))
-            .args(["-b", &self.addresses[number]]);
-        command.printed()
+    /// Runs a CLI command against node 1.
+    pub(super) fn command(&self, arguments: &str) -> Result<String> {
+        cli(&self.nodes.binary, &self.nodes.address(1), arguments).printed()
     }
 
-    /// The controller and its epoch, as one node knows them now.
-    pub(super) fn controller_of(&self, number: usize) -> Result<(usize, i64)> {
-        let quorum: Value = serde_json::from_str(&self.command(number, "quorum describe -o json")?)?;
-        let leader = (0..NODES).find(|number| quorum["leader"] == id_of(*number));
-        let epoch = quorum["leader_epoch"].as_i64();
-        leader
-            .zip(epoch)
-            .with_context(|| format!("nobody leads {quorum}"))
-    }
-
-    /// The same as soon as there is one, of a later epoch than this.
-    pub(super) fn controller_after(&self, epoch: i64, asked: usize) -> Result<(usize, i64)> {
-        patiently(PATIENCE, LOOK, || {
-            let found = self.controller_of(asked)?;
+    /// Waits until node `asked` reports a controller with an epoch above `epoch`. Returns its id and epoch.
+    pub(super) fn controller_after(&self, epoch: i64, asked: i32) -> Result<(i32, i64)> {
+        retry(TIMEOUT, POLL_INTERVAL, || {
+            let found = self.nodes.active_controller(&self.nodes.address(asked))?;
             ensure!(found.1 > epoch, "no controller is elected after epoch {epoch}");
             Ok(found)
         })
     }
 
-    /// The same of any epoch, where all nodes run.
-    pub(super) fn controller(&self) -> Result<(usize, i64)> {
-        self.controller_after(-1, 0)
+    /// The controller of any epoch, while all nodes run.
+    pub(super) fn controller(&self) -> Result<(i32, i64)> {
+        self.controller_after(-1, 1)
     }
 
     /// What ZooKeeper's command line says to who may read all; `~` stands for [`ROOT`].

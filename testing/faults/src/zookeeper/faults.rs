@@ -7,15 +7,17 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::ValueEnum;
+use harness::cluster::IDS;
 use harness::ensemble::SERVERS;
+use harness::history::none_of;
 use harness::layout::{self, call};
 use harness::load::wait_for_writes;
-use harness::time::{now_ms, patiently};
+use harness::time::{now_ms, retry};
 use rustix::process::Signal;
 
-use super::cluster::{LOOK, NODES, PATIENCE, ROOT, id_of, refuses};
+use super::cluster::{POLL_INTERVAL, ROOT, TIMEOUT, next_id, refuses};
 use super::topics::{self, ballast};
-use super::{Stage, none_of, znodes};
+use super::{Stage, znodes};
 
 /// So many changes make fifty snapshots, and leave at most so many znodes.
 const CHANGES: usize = 150;
@@ -71,7 +73,9 @@ impl Fault {
 
     pub(super) fn strike(self, stage: &mut Stage) -> Result<()> {
         let (controller, epoch) = stage.cluster.controller()?;
-        let broker = (controller + 1 + stage.random.below(NODES - 1)) % NODES;
+        let broker = stage
+            .random
+            .of(&[next_id(controller), next_id(next_id(controller))]);
         match self {
             Fault::ControllerPaused => stage.expire(controller, Silence::Paused),
             Fault::BrokerPaused => stage.expire(broker, Silence::Paused),
@@ -125,14 +129,14 @@ impl Stage {
     }
 
     /// The others go on without it, in Metadata and in ZooKeeper.
-    fn expire(&mut self, number: usize, silence: Silence) -> Result<()> {
+    fn expire(&mut self, id: i32, silence: Silence) -> Result<()> {
         match silence {
-            Silence::Paused => self.cluster.nodes[number].signal(Signal::STOP)?,
-            Silence::Cut => self.cluster.relays[number].cut(),
+            Silence::Paused => self.cluster.nodes.node(id)?.signal(Signal::STOP)?,
+            Silence::Cut => self.cluster.relays[&id].cut(),
         }
-        let (id, other) = (id_of(number), (number + 1) % NODES);
-        patiently(PATIENCE, LOOK, || {
-            let seen = layout::metadata(&self.cluster.addresses[other], None)?;
+        let other = next_id(id);
+        retry(TIMEOUT, POLL_INTERVAL, || {
+            let seen = layout::metadata(&self.cluster.nodes.address(other), None)?;
             ensure!(!seen.brokers.contains_key(&id), "node {id} is still listed");
             let led = seen.partitions.iter().find(|it| it.leader == id);
             led.map_or(Ok(()), |it| bail!("node {id} still leads {}", it.name()))
@@ -141,34 +145,37 @@ impl Stage {
         let ids = znodes::children(&self.cluster.ask_one("ls ~/brokers/ids")?)?;
         ensure!(!ids.contains(&id.to_string()), "/brokers/ids still has {id}");
         let (controller, _) = self.cluster.controller_after(-1, other)?;
-        ensure!(controller != number, "node {id} is controller without a session");
-        self.cluster.relays[number].heal();
-        self.cluster.nodes[number].signal(Signal::CONT)
+        ensure!(controller != id, "node {id} is controller without a session");
+        self.cluster.relays[&id].heal();
+        self.cluster.nodes.node(id)?.signal(Signal::CONT)
     }
 
     /// Two requests make the same topic differently. One the old controller has decided and sent on its way; one it finds when
     /// it wakes. Neither may be acknowledged.
-    fn overtake(&mut self, old: usize, epoch: i64) -> Result<()> {
-        let (name, other) = (self.name("contested"), (old + 1) % NODES);
-        let address = self.cluster.addresses[old].clone();
-        self.cluster.relays[old].cut();
-        let decided = topics::ask_for(&address, &name, 1, PATIENCE)?;
+    fn overtake(&mut self, old: i32, epoch: i64) -> Result<()> {
+        let (name, other) = (self.name("contested"), next_id(old));
+        let address = self.cluster.nodes.address(old);
+        self.cluster.relays[&old].cut();
+        let decided = topics::ask_for(&address, &name, 1, TIMEOUT)?;
         sleep(self.random.ms(50, 300));
-        self.cluster.nodes[old].signal(Signal::STOP)?;
-        let found = topics::ask_for(&address, &name, 3, PATIENCE)?;
+        self.cluster.nodes.node(old)?.signal(Signal::STOP)?;
+        let found = topics::ask_for(&address, &name, 3, TIMEOUT)?;
         sleep(self.cluster.session);
         let (new, _) = self.cluster.controller_after(epoch, other)?;
         ensure!(new != old, "a node that stands still is elected");
-        let made = topics::create(&self.cluster.addresses[new], &name, 2, PATIENCE);
+        let made = topics::create(&self.cluster.nodes.address(new), &name, 2, TIMEOUT);
         self.maker.remember(made.context("the new controller")?);
-        self.cluster.relays[old].heal();
-        self.cluster.nodes[old].signal(Signal::CONT)?;
+        self.cluster.relays[&old].heal();
+        self.cluster.nodes.node(old)?.signal(Signal::CONT)?;
         for mut line in [decided, found] {
             let made = topics::created(&line.receive().context("the old controller does not answer")?);
             ensure!(made.is_err(), "the old controller has made {name} too");
         }
-        self.cluster.addresses.iter().try_for_each(|address| {
-            let count = patiently(PATIENCE, LOOK, || layout::partitions(address, Some(&name)))?.len();
+        self.cluster.addresses().iter().try_for_each(|address| {
+            let count = retry(TIMEOUT, POLL_INTERVAL, || {
+                layout::partitions(address, Some(&name))
+            })?
+            .len();
             ensure!(
                 count == 2,
                 "{address} has {name} with {count} partitions, as the old controller decided"
@@ -181,12 +188,12 @@ impl Stage {
     fn nothing_is_decided(&mut self) -> Result<()> {
         let name = self.name("undecided");
         let ask = |address: &String| topics::ask_for(address, &name, 1, Duration::from_secs(3)).ok();
-        let lines: Vec<_> = self.cluster.addresses.iter().filter_map(ask).collect();
+        let lines: Vec<_> = self.cluster.addresses().iter().filter_map(ask).collect();
         for mut line in lines {
             let made = line.receive().and_then(|answer| topics::created(&answer));
             ensure!(made.is_err(), "{name} is acknowledged");
         }
-        for address in &self.cluster.addresses {
+        for address in &self.cluster.addresses() {
             let is_shown = layout::metadata(address, None).is_ok_and(|it| it.topics.contains_key(&name));
             ensure!(!is_shown, "{address} shows {name}");
         }
@@ -202,7 +209,7 @@ impl Stage {
         self.nothing_is_decided().context("without a majority")?;
         let since = now_ms();
         none_of(wait_for_writes(&mut self.load)?.as_slice()).context("without a majority")?;
-        patiently(PATIENCE, LOOK, || {
+        retry(TIMEOUT, POLL_INTERVAL, || {
             self.load.hear()?;
             let told = &self.load.told;
             let (written, read) = (
@@ -222,48 +229,49 @@ impl Stage {
     /// All are killed; one starts without its metadata log, and has to know all topics, and these with their ballast.
     fn lead_from_zookeeper_alone(&mut self, ballasts: &[(String, String)]) -> Result<()> {
         self.cluster.kill_all()?;
-        let alone = self.random.below(NODES);
-        fs::remove_dir_all(self.cluster.data(alone).join("__cluster_metadata-0"))?;
-        self.cluster.nodes[alone]
-            .start()
+        let alone = self.random.of(&IDS);
+        fs::remove_dir_all(self.cluster.nodes.dir(alone).join("data/__cluster_metadata-0"))?;
+        self.cluster
+            .nodes
+            .resume(alone)
             .context("alone, without its log")?;
         let (controller, _) = self.cluster.controller_after(-1, alone)?;
         ensure!(controller == alone, "a dead node is controller");
-        let address = &self.cluster.addresses[alone];
+        let address = &self.cluster.nodes.address(alone);
         self.maker.are_all_at(address).context("from ZooKeeper alone")?;
         let mut each = ballasts.iter();
         each.try_for_each(|(topic, ballast)| topics::has_ballast(address, topic, ballast))
     }
 
     /// One request with 2.4 MB of settings.
-    fn decide_much(&mut self, controller: usize) -> Result<()> {
+    fn decide_much(&mut self, controller: i32) -> Result<()> {
         let name = self.name("large");
         let large: Vec<_> = (0..80)
             .map(|it| (format!("{name}-{it}"), ballast(it, 30_000)))
             .collect();
         topics::created(&call(
-            &self.cluster.addresses[controller],
-            topics::creation(&large, 1, PATIENCE),
+            &self.cluster.nodes.address(controller),
+            topics::creation(&large, 1, TIMEOUT),
         )?)?;
         self.lead_from_zookeeper_alone(&large)?;
-        self.cluster.wait_until_serving()?;
-        self.cluster.wait_until_whole()?;
+        self.cluster.nodes.resume_all()?;
+        self.cluster.wait_until_in_sync()?;
         let names: Vec<&str> = large.iter().map(|(name, _)| name.as_str()).collect();
         self.cluster
-            .command(0, &format!("topic delete {}", names.join(" ")))
+            .command(&format!("topic delete {}", names.join(" ")))
             .map(drop)
     }
 
-    fn write_over(&mut self, controller: usize) -> Result<()> {
-        let (name, address) = (self.name("changing"), self.cluster.addresses[controller].clone());
-        self.maker.remember(topics::create(&address, &name, 1, PATIENCE)?);
+    fn write_over(&mut self, controller: i32) -> Result<()> {
+        let (name, address) = (self.name("changing"), self.cluster.nodes.address(controller));
+        self.maker.remember(topics::create(&address, &name, 1, TIMEOUT)?);
         for change in 1..=CHANGES {
-            patiently(PATIENCE, LOOK, || {
+            retry(TIMEOUT, POLL_INTERVAL, || {
                 topics::set_ballast(&address, &name, &ballast(change, 30_000))
             })?;
         }
         self.maker.pause();
-        patiently(PATIENCE, Duration::from_secs(2), || {
+        retry(TIMEOUT, Duration::from_secs(2), || {
             let count: usize = self.cluster.ask_one("getAllChildrenNumber ~/gracchus")?.parse()?;
             ensure!(
                 count <= ZNODES_MAX,
@@ -281,7 +289,7 @@ impl Stage {
         self.cluster.ensemble.start_empty_and_keep()?;
         sleep(2 * self.cluster.session);
         self.nothing_is_decided().context("on an empty ensemble")?;
-        let node = &mut self.cluster.nodes[self.random.below(NODES)];
+        let node = self.cluster.nodes.node(self.random.of(&IDS))?;
         node.kill()?;
         refuses(node, &["zookeeper", "ensemble"]).context("on an empty ensemble")?;
         let left = self
@@ -293,7 +301,8 @@ impl Stage {
             "a cluster was begun in the empty ensemble: {left:?}"
         );
         self.cluster.ensemble.start_with_what_was_kept()?;
-        for node in &mut self.cluster.nodes {
+        for id in IDS {
+            let node = self.cluster.nodes.node(id)?;
             if node.has_refused()? {
                 node.kill()?;
             }
@@ -301,8 +310,8 @@ impl Stage {
         Ok(())
     }
 
-    fn start_twin(&mut self, number: usize) -> Result<()> {
-        let (id, look) = (id_of(number), format!("get -s ~/brokers/ids/{}", id_of(number)));
+    fn start_twin(&mut self, id: i32) -> Result<()> {
+        let look = format!("get -s ~/brokers/ids/{id}");
         let before = self.cluster.ask_one(&look)?;
         refuses(&mut self.cluster.stranger(id, ROOT, "")?, &["registered"])?;
         let after = self.cluster.ask_one(&look)?;

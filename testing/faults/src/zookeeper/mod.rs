@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use clap::{Args, ValueEnum as _};
-use harness::history::Broken;
+use harness::history::none_of;
 use harness::load::{Load, Producers, wait_for_writes};
 use harness::random::Random;
 use harness::rounds::{Rounds, Start};
@@ -139,8 +139,8 @@ impl Campaign<'_> {
         let home = self.home.join(format!("pass-{pass}-{}", self.found.len()));
         let cluster = Cluster::start(self.binary, &home, access, self.session)?;
         let mut stage = Stage {
-            load: Load::start(&cluster.addresses.join(","), &home, Producers::Idempotent)?,
-            maker: Maker::start(cluster.addresses.clone()),
+            load: Load::start(&cluster.nodes.bootstrap(), &home, Producers::Idempotent)?,
+            maker: Maker::start(cluster.addresses().into()),
             cluster,
             random: Random(self.random.next_u64()),
         };
@@ -221,16 +221,16 @@ impl Stage {
     }
 
     fn settle(&mut self) -> Result<()> {
-        self.cluster.wait_until_serving()?;
+        self.cluster.nodes.resume_all()?;
         self.goes_on()?;
         self.maker.pause();
-        self.cluster.wait_until_whole()?;
+        self.cluster.wait_until_in_sync()?;
         let held = self.load.held()?;
         none_of(&self.load.told.judge(&held))?;
-        for address in &self.cluster.addresses {
+        for address in &self.cluster.addresses() {
             self.maker.are_all_at(address)?;
         }
-        znodes::agree(&self.cluster, 0).map(drop)
+        znodes::agree(&self.cluster, 1).map(drop)
     }
 
     /// Every partition takes a record from now on, and a topic is made.
@@ -244,12 +244,5 @@ impl Stage {
         self.load.finish()?;
         let held = self.load.held()?;
         none_of(&[self.load.told.judge(&held), self.load.told.judge_rest(&held)].concat())
-    }
-}
-
-fn none_of(broken: &[Broken]) -> Result<()> {
-    match broken.first() {
-        Some(first) => bail!("{} broken promises, the first {first}", broken.len()),
-        None => Ok(()),
     }
 }

@@ -4,13 +4,15 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
+use harness::cluster::IDS;
 use harness::ensemble::USER;
 use harness::layout::{self, Metadata};
 use harness::node::Node;
 use harness::peers::KAFKA_NODE;
-use harness::time::patiently;
+use harness::ports::free_port;
+use harness::time::retry;
 
-use super::cluster::{Access, Cluster, LOOK, NODES, PATIENCE, ROOT, id_of, login, refuses};
+use super::cluster::{Access, Cluster, POLL_INTERVAL, ROOT, TIMEOUT, login, next_id, refuses};
 use super::{topics, znodes};
 
 type Check = fn(&mut Cluster) -> Result<()>;
@@ -23,9 +25,9 @@ pub(super) const CHECKS: [(&str, Access, Check); 3] = [
 ];
 
 /// Waits until a node shows a change, and then until the znodes do.
-fn shown(cluster: &Cluster, asked: usize, what: &str, is_so: impl Fn(&Metadata) -> bool) -> Result<()> {
-    let waited = patiently(PATIENCE, LOOK, || {
-        let metadata = layout::metadata(&cluster.addresses[asked], None)?;
+fn shown(cluster: &Cluster, asked: i32, what: &str, is_so: impl Fn(&Metadata) -> bool) -> Result<()> {
+    let waited = retry(TIMEOUT, POLL_INTERVAL, || {
+        let metadata = layout::metadata(&cluster.nodes.address(asked), None)?;
         ensure!(is_so(&metadata), "Metadata does not show it");
         Ok(())
     });
@@ -39,31 +41,30 @@ fn shown(cluster: &Cluster, asked: usize, what: &str, is_so: impl Fn(&Metadata) 
 fn follow_the_cluster(cluster: &mut Cluster) -> Result<()> {
     let has =
         |count| move |it: &Metadata| it.partitions.iter().filter(|it| it.topic == "seen").count() == count;
-    shown(cluster, 0, "a new cluster", |it| it.brokers.len() == NODES)?;
+    shown(cluster, 1, "a new cluster", |it| it.brokers.len() == IDS.len())?;
     let top = cluster.ask_one("ls /")?;
     ensure!(top == "[clusters, zookeeper]", "beside {ROOT} there is {top}");
-    cluster.command(0, "topic create seen --partitions 6")?;
-    shown(cluster, 1, "a new topic", has(6))?;
+    cluster.command("topic create seen --partitions 6")?;
+    shown(cluster, 2, "a new topic", has(6))?;
     let (dead, epoch) = cluster.controller()?;
-    let other = (dead + 1) % NODES;
-    cluster.nodes[dead].kill()?;
+    let other = next_id(dead);
+    cluster.nodes.kill(dead)?;
     cluster.controller_after(epoch, other)?;
     shown(cluster, other, "a failover", |it| {
         let mut partitions = it.partitions.iter();
-        it.brokers.len() == 2 && partitions.all(|it| it.leader >= 0 && !it.in_sync.contains(&id_of(dead)))
+        it.brokers.len() == 2 && partitions.all(|it| it.leader >= 0 && !it.in_sync.contains(&dead))
     })?;
-    cluster.wait_until_serving()?;
-    cluster.wait_until_whole()?;
-    shown(cluster, dead, "a node's return", |it| it.brokers.len() == NODES)?;
-    cluster.command(0, "topic alter seen --partitions 9")?;
-    shown(cluster, 1, "a topic's growth", has(9))?;
-    cluster.command(0, "topic delete seen")?;
-    shown(cluster, 1, "a topic's deletion", has(0))?;
+    cluster.nodes.resume_all()?;
+    cluster.wait_until_in_sync()?;
+    shown(cluster, dead, "a node's return", |it| {
+        it.brokers.len() == IDS.len()
+    })?;
+    cluster.command("topic alter seen --partitions 9")?;
+    shown(cluster, 2, "a topic's growth", has(9))?;
+    cluster.command("topic delete seen")?;
+    shown(cluster, 2, "a topic's deletion", has(0))?;
     // An orderly end leaves nothing that waits for a session.
-    for node in &mut cluster.nodes {
-        let status = node.stop()?;
-        ensure!(status.success(), "a node stopped with {status}");
-    }
+    IDS.into_iter().try_for_each(|id| cluster.nodes.stop(id))?;
     let left = cluster.ask(&["ls ~/brokers/ids", "get ~/controller"])?;
     let is_gone = left[0] == "[]" && left[1].starts_with("Node does not exist");
     ensure!(is_gone, "after all have stopped there is {left:?}");
@@ -71,8 +72,8 @@ fn follow_the_cluster(cluster: &mut Cluster) -> Result<()> {
 }
 
 fn keep_strangers_out(cluster: &mut Cluster) -> Result<()> {
-    topics::create(&cluster.addresses[0], "seen", 1, PATIENCE)?;
-    shown(cluster, 0, "a new topic", |it| it.topics.contains_key("seen"))?;
+    topics::create(&cluster.nodes.address(1), "seen", 1, TIMEOUT)?;
+    shown(cluster, 1, "a new topic", |it| it.topics.contains_key("seen"))?;
     let all = cluster.ask_one("ls -R ~")?;
     ensure!(
         all.contains("/gracchus/log/"),
@@ -108,24 +109,25 @@ fn keep_strangers_out(cluster: &mut Cluster) -> Result<()> {
         let tells = log.contains(USER.1) || log.contains("not-the-secret");
         ensure!(!tells, "{} has a password", node.log().display());
     }
-    shown(cluster, 0, "after the strangers", |it| it.brokers.len() == NODES)
+    shown(cluster, 1, "after the strangers", |it| {
+        it.brokers.len() == IDS.len()
+    })
 }
 
 /// While its broker runs, and when that has stopped.
 fn leave_kafka_alone(cluster: &mut Cluster) -> Result<()> {
-    let home = cluster.home.join("kafka");
-    let kafka = Node::new(Path::new(KAFKA_NODE), &home, &home, &[])?;
-    let mut kafka = kafka.under(vec!["env".into(), "KAFKA_VERSION=3.9.1".into()]);
-    let address = kafka.bootstrap().to_owned();
+    let home = cluster.nodes.home.join("kafka");
+    let address = format!("127.0.0.1:{}", free_port()?);
     let file = format!(
         "broker.id=1\nlisteners=PLAINTEXT://{address}\nlog.dirs={}/data\nzookeeper.connect={}/theirs\n\
          log.cleaner.enable=false\n",
         home.display(),
         cluster.ensemble.connect()
     );
-    fs::write(kafka.properties(), file)?;
+    let kafka = Node::with_properties(Path::new(KAFKA_NODE), &home, address.clone(), &file)?;
+    let mut kafka = kafka.under(vec!["env".into(), "KAFKA_VERSION=3.9.1".into()]);
     kafka.launch()?;
-    patiently(5 * PATIENCE, LOOK, || {
+    retry(5 * TIMEOUT, POLL_INTERVAL, || {
         layout::call(&address, harness::requests::create_topics(&["theirs".to_owned()]))?;
         let made = layout::partitions(&address, Some("theirs"))?;
         ensure!(

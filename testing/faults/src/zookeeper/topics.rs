@@ -8,9 +8,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Result, ensure};
 use harness::layout::{self, call, count, skip_tags};
 use harness::raw::{Answer, Frame, Line};
-use harness::time::patiently;
+use harness::time::retry;
 
-use super::cluster::{LOOK, PATIENCE};
+use super::cluster::{POLL_INTERVAL, TIMEOUT};
 
 /// A setting that takes a long value, and does nothing without a rate.
 const ROOMY: &str = "follower.replication.throttled.replicas";
@@ -176,7 +176,7 @@ impl Maker {
 
     pub(super) fn wait_for_one_more(&self) -> Result<()> {
         let before = lock(&self.0).ids.len();
-        patiently(PATIENCE, LOOK, || {
+        retry(TIMEOUT, POLL_INTERVAL, || {
             let made = lock(&self.0);
             ensure!(made.ids.len() > before, "no topic is made: {}", made.refusal);
             Ok(())
@@ -186,7 +186,7 @@ impl Maker {
     /// Fails unless a node has each of them, with the id that it was given.
     pub(super) fn are_all_at(&self, address: &str) -> Result<()> {
         let made = self.made();
-        patiently(PATIENCE, LOOK, || {
+        retry(TIMEOUT, POLL_INTERVAL, || {
             let there = layout::metadata(address, None)?.topics;
             let lost = made.iter().filter(|(name, id)| there.get(*name) != Some(id));
             let lost: Vec<_> = lost.map(|(name, _)| name).collect();

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use harness::layout::{self, Metadata};
-use harness::time::patiently;
+use harness::time::retry;
 use serde_json::{Value, json};
 
-use super::cluster::{Cluster, PATIENCE, id_of};
+use super::cluster::{Cluster, TIMEOUT};
 
 /// What a znode has to show.
 enum Wanted {
@@ -21,14 +21,14 @@ enum Wanted {
 }
 
 /// Waits until the znodes say what one node says: they are written behind the commit. Yields what that is.
-pub(super) fn agree(cluster: &Cluster, asked: usize) -> Result<Metadata> {
-    patiently(PATIENCE, Duration::from_secs(2), || {
-        let (controller, epoch) = cluster.controller_of(asked)?;
-        let metadata = layout::metadata(&cluster.addresses[asked], None)?;
+pub(super) fn agree(cluster: &Cluster, asked: i32) -> Result<Metadata> {
+    retry(TIMEOUT, Duration::from_secs(2), || {
+        let (controller, epoch) = cluster.nodes.active_controller(&cluster.nodes.address(asked))?;
+        let metadata = layout::metadata(&cluster.nodes.address(asked), None)?;
         let mut wanted = vec![
             (
                 "/controller".to_owned(),
-                Wanted::Ephemeral(json!({ "brokerid": id_of(controller) })),
+                Wanted::Ephemeral(json!({ "brokerid": controller })),
             ),
             ("/controller_epoch".to_owned(), Wanted::Text(epoch.to_string())),
             (

@@ -9,7 +9,8 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use harness::node::{Node, files_of, free_port, output_file};
+use harness::node::{Node, files_of, output_file};
+use harness::ports::free_port;
 use harness::program::{Owned, Printed as _};
 use harness::script::Script;
 

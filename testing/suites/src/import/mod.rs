@@ -14,11 +14,12 @@ use anyhow::{Context as _, Result, ensure};
 use clap::Args;
 use harness::ensemble::{Ensemble, USER};
 use harness::layout::partitions;
-use harness::node::{Node, free_port, fresh_dir, output_file};
+use harness::node::{Node, fresh_dir, output_file};
+use harness::ports::free_port;
 use harness::program::{Owned, Printed as _};
 use harness::replicas::records;
 use harness::script::Script;
-use harness::time::patiently;
+use harness::time::retry;
 use rustix::process::{Pid, Signal, kill_process};
 
 use tap::Tap;
@@ -173,7 +174,7 @@ impl Stage {
 
     /// Waits for its end with this code, and yields all that it printed.
     fn ended(&self, name: &str, mut running: Owned, code: i32) -> Result<String> {
-        let status = patiently(PATIENCE, Duration::from_millis(50), || {
+        let status = retry(PATIENCE, Duration::from_millis(50), || {
             running
                 .0
                 .try_wait()?
@@ -238,7 +239,7 @@ impl Stage {
 
     fn import(&mut self) -> Result<()> {
         let mut killed = self.start("killed", &self.logged_in(""))?;
-        patiently(PATIENCE, Duration::from_millis(10), || {
+        retry(PATIENCE, Duration::from_millis(10), || {
             let has_begun = records(&self.home.join("target/data/topic-1-0")).is_ok_and(|it| !it.is_empty());
             ensure!(has_begun || killed.0.try_wait()?.is_some(), "no record is copied");
             Ok(())
@@ -261,7 +262,7 @@ impl Stage {
     fn cut_over(&mut self) -> Result<()> {
         let following = self.start("follow", &self.logged_in("--follow"))?;
         // Else the first pass might copy it all.
-        let said = patiently(PATIENCE, Duration::from_millis(100), || {
+        let said = retry(PATIENCE, Duration::from_millis(100), || {
             let said = fs::read_to_string(self.home.join("follow.out"))?;
             ensure!(said.contains("mirror promote"), "it does not say how to cut over");
             Ok(said)

@@ -7,18 +7,18 @@ use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail, ensure};
-use harness::history::Broken;
+use anyhow::{Result, ensure};
+use harness::cluster::Cluster;
+use harness::history::none_of;
 use harness::load::{Load, Producers, wait_for_writes};
 use harness::peers::KAFKA_NODE;
-use harness::three::Three;
 use serde_json::Value;
 
 use super::call;
 
 const CREATE: &str = harness::peer!("/create.py");
-/// Apache Kafka's node, counted from 0.
-const THEIRS: usize = 0;
+/// Apache Kafka's node.
+const THEIRS: i32 = 1;
 /// Who wins an election is chance: the controller is killed until both kinds have had their turn.
 const ROUNDS_MAX: usize = 30;
 const PATIENCE: Duration = Duration::from_secs(90);
@@ -26,17 +26,14 @@ const SETTINGS: &str = "default.replication.factor=3\nmin.insync.replicas=2\naut
     offsets.topic.replication.factor=3\noffsets.topic.num.partitions=5\nleader.imbalance.check.interval.seconds=2\n\
     broker.heartbeat.interval.ms=700\nbroker.session.timeout.ms=5000";
 
-fn kind(number: usize) -> &'static str {
-    if number == THEIRS {
-        "Apache Kafka's"
-    } else {
-        "ours"
-    }
+fn kind(id: i32) -> &'static str {
+    if id == THEIRS { "Apache Kafka's" } else { "ours" }
 }
 
 pub(super) fn run(binary: &Path, home: &Path) -> Result<()> {
-    let mut three = Three::start_under(&[], [Path::new(KAFKA_NODE), binary, binary], home, &[SETTINGS])?;
-    let (bootstrap, tool) = (three.bootstrap(), binary.display().to_string());
+    let programs = [Path::new(KAFKA_NODE), binary, binary];
+    let mut cluster = Cluster::start_with(binary, home, THEIRS, programs, &[], &[SETTINGS])?;
+    let bootstrap = cluster.bootstrap();
     let mut load = Load::start(&bootstrap, home, Producers::Idempotent)?;
     let (mut seen, mut topics, mut rounds) = (BTreeSet::new(), Vec::new(), 0);
     while seen.len() < 4 {
@@ -48,26 +45,26 @@ pub(super) fn run(binary: &Path, home: &Path) -> Result<()> {
         load.calm()?;
         for address in bootstrap.split(',') {
             let topic = format!("made-{}", topics.len());
-            patiently(|| call(CREATE, &[address, &topic]))?;
+            retry(|| call(CREATE, &[address, &topic]))?;
             topics.push(topic);
         }
-        patiently(|| all_take_part(&bootstrap, &topics))?;
+        retry(|| all_take_part(&bootstrap, &topics))?;
         load.busy()?;
         std::thread::sleep(Duration::from_secs(1));
-        let controller = patiently(|| active_controller(&tool, &bootstrap))?;
-        let other = if controller == THEIRS { 1 } else { THEIRS };
+        let (controller, _) = retry(|| cluster.active_controller(&bootstrap))?;
+        let other = if controller == THEIRS { 2 } else { THEIRS };
         let victim = if seen.contains(&(kind(controller), kind(other))) {
             controller
         } else {
             other
         };
-        three.node(victim)?.kill()?;
+        cluster.kill(victim)?;
         std::thread::sleep(Duration::from_secs(1));
         load.calm()?;
-        kept(wait_for_writes(&mut load)?.as_slice())?;
-        three.node(victim)?.start()?;
+        none_of(wait_for_writes(&mut load)?.as_slice())?;
+        cluster.resume(victim)?;
         load.hear()?;
-        kept(&load.told.judge(&load.held()?))?;
+        none_of(&load.told.judge(&load.held()?))?;
         println!(
             "the controller was {}, the node that was killed {}: kept",
             kind(controller),
@@ -75,10 +72,10 @@ pub(super) fn run(binary: &Path, home: &Path) -> Result<()> {
         );
         seen.insert((kind(controller), kind(victim)));
     }
-    patiently(|| all_take_part(&bootstrap, &topics))?;
+    retry(|| all_take_part(&bootstrap, &topics))?;
     load.finish()?;
     let held = load.held()?;
-    kept(&[load.told.judge(&held), load.told.judge_rest(&held)].concat())?;
+    none_of(&[load.told.judge(&held), load.told.judge_rest(&held)].concat())?;
     println!(
         "\tone node of Apache Kafka among ours: {rounds} kills, of either kind under a controller of either kind, \
          {} acknowledged, 0 broken promises",
@@ -87,25 +84,8 @@ pub(super) fn run(binary: &Path, home: &Path) -> Result<()> {
     Ok(())
 }
 
-fn kept(broken: &[Broken]) -> Result<()> {
-    match broken.first() {
-        Some(first) => bail!("{} broken promises, the first: {first}", broken.len()),
-        None => Ok(()),
-    }
-}
-
-fn patiently<T>(attempt: impl Fn() -> Result<T>) -> Result<T> {
-    harness::time::patiently(PATIENCE, Duration::from_millis(300), attempt)
-}
-
-/// Counted from 0.
-fn active_controller(tool: &str, bootstrap: &str) -> Result<usize> {
-    let said: Value = serde_json::from_str(&call(
-        tool,
-        &["quorum", "describe", "-b", bootstrap, "-o", "json"],
-    )?)?;
-    let number = said["leader"].as_u64().and_then(|id| id.checked_sub(1));
-    Ok(usize::try_from(number.context("nobody leads the quorum")?)?)
+fn retry<T>(attempt: impl Fn() -> Result<T>) -> Result<T> {
+    harness::time::retry(PATIENCE, Duration::from_millis(300), attempt)
 }
 
 /// Each node knows these topics, and that all three are in sync everywhere and lead some of what is under load.

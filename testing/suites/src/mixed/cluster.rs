@@ -1,33 +1,23 @@
 //! Nodes of Apache Kafka and of ours that come and go in one cluster: each is broker and controller, and the quorum is dynamic.
 
-use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, TcpListener};
+use std::fmt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
-use std::{fmt, fs};
 
-use anyhow::{Context as _, Result, bail, ensure};
-use harness::layout::{self, Partition};
-use harness::node::{Node, fresh_dir};
+use anyhow::{Result, bail};
+use harness::cluster;
+use harness::layout::Partition;
+use harness::node::{CLUSTER_ID, Node, fresh_dir};
 use harness::peers::KAFKA_NODE;
-use harness::time::patiently;
+use harness::ports::Addresses;
+use harness::time::retry;
 
 use super::tools::{JAVA_OPTIONS, Tools};
 
-/// The longest that anything may take.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(240);
-/// Between two looks at the cluster.
-pub(crate) const LOOK: Duration = Duration::from_millis(250);
+/// The timeout of every wait.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(240);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
-/// The ids of the first voters' metadata directories.
-const DIRECTORIES: [&str; 3] = [
-    "b3BlcmF0aW9ucy1ub2RlMQ",
-    "b3BlcmF0aW9ucy1ub2RlMg",
-    "b3BlcmF0aW9ucy1ub2RlMw",
-];
-/// From the port of a node's clients to that of the other controllers.
-const TO_CONTROLLER: i32 = 6;
 /// Snapshots are frequent and the log behind them goes soon, so that a node that joins needs one of the other kind.
 const SETTINGS: &str = "process.roles=broker,controller
 controller.listener.names=CONTROLLER
@@ -51,7 +41,7 @@ metadata.max.retention.ms=20000";
 /// Tries something until it succeeds, less and less often, and notes why it has not where that takes long.
 pub(super) fn at_length<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> {
     let mut failures = 0;
-    patiently(PATIENCE, LOOK, || {
+    retry(TIMEOUT, POLL_INTERVAL, || {
         attempt().inspect_err(|why| {
             failures += 1;
             if failures == 15 {
@@ -60,7 +50,7 @@ pub(super) fn at_length<T>(mut attempt: impl FnMut() -> Result<T>) -> Result<T> 
                     format!("{why:#}").lines().next().unwrap_or_default()
                 );
             }
-            std::thread::sleep(LOOK * (failures / 10));
+            std::thread::sleep(POLL_INTERVAL * (failures / 10));
         })
     })
 }
@@ -105,41 +95,37 @@ impl fmt::Display for Kind {
 
 /// The nodes that are members, and Apache Kafka's tools.
 pub(crate) struct Cluster {
-    nodes: BTreeMap<i32, Node>,
+    pub(crate) nodes: cluster::Cluster,
     pub(crate) tools: Tools,
-    pub(crate) binary: PathBuf,
-    pub(crate) home: PathBuf,
     /// The release of Apache Kafka.
     pub(crate) version: String,
     session_ms: u32,
-    port: i32,
 }
 
 impl Cluster {
-    /// One without nodes, in an empty folder. After `session_ms` without a heartbeat others lead what a broker led.
+    /// Empties `home` for a cluster without nodes. `session_ms` is their broker.session.timeout.ms.
     pub(crate) fn new(binary: &Path, home: &Path, version: &str, session_ms: u32) -> Result<Cluster> {
         let home = fresh_dir(home)?;
+        let tools = Tools::start(&home, version)?;
+        let addresses = Addresses::in_block(12_000..15_000, 15, 6)?;
+        let mut nodes = cluster::Cluster::new(&binary.canonicalize()?, &home, addresses)?;
+        nodes.stop_timeout = TIMEOUT;
         Ok(Cluster {
-            nodes: BTreeMap::new(),
-            tools: Tools::start(&home, version)?,
-            binary: binary.canonicalize()?,
-            home,
+            nodes,
+            tools,
             version: version.to_owned(),
             session_ms,
-            port: free_ports()?,
         })
     }
 
-    /// Three nodes of a kind begin the cluster as its voters, at the levels of that release of Apache Kafka.
+    /// Starts three nodes of one kind as the first voters, at the feature levels of the Apache Kafka release.
     pub(crate) fn begin(&mut self, kind: Kind) -> Result<()> {
-        let voter = |(id, directory)| format!("{id}@{}:{directory}", self.controller_address(id));
-        let voters: Vec<String> = kind.ids().into_iter().zip(DIRECTORIES).map(voter).collect();
+        let voters = self.nodes.initial_controllers(kind.ids());
         let release = self.version.rsplit_once('.').map_or("", |it| it.0);
-        let flags = format!(
-            "--release-version {release} --initial-controllers {}",
-            voters.join(",")
-        );
-        self.launch(kind, &flags)
+        self.launch(
+            kind,
+            &format!("--release-version {release} --initial-controllers {voters}"),
+        )
     }
 
     /// Three nodes of a kind join as brokers, and as controllers that do not vote yet.
@@ -151,60 +137,44 @@ impl Cluster {
         for id in kind.ids() {
             self.launch_from(id, flags, &str::to_owned)?;
         }
-        self.wait_until_serving()
+        self.nodes.wait_until_serving()
     }
 
-    /// Formats a node with these flags and launches it, from another file than the usual one, which `change` is given.
+    /// Formats a node with `flags` and launches it. `change` rewrites its server.properties.
     pub(crate) fn launch_from(
         &mut self,
         id: i32,
         flags: &str,
         change: &dyn Fn(&str) -> String,
     ) -> Result<()> {
-        let mut node = self.configure(id)?;
-        let file = node.properties();
-        fs::write(&file, change(&fs::read_to_string(&file)?))?;
-        match Kind::of(id) {
-            Kind::Ours => node.format_with(&flags.split(' ').collect::<Vec<_>>())?,
-            Kind::Theirs => {
-                let words = format!(
-                    "kafka-storage format -t {CLUSTER_ID} -c {} {flags}",
-                    file.display()
-                );
-                self.tools.run(&words)?;
-            }
+        let properties = change(&self.properties(id));
+        if Kind::of(id) == Kind::Ours {
+            self.nodes
+                .add(id, self.nodes.configure(id, &self.nodes.binary, &properties)?);
+            return self
+                .nodes
+                .format(id, &flags.split(' ').collect::<Vec<_>>())?
+                .launch();
         }
-        node.launch()?;
-        self.nodes.insert(id, node);
-        Ok(())
+        let node = self.nodes.configure(id, Path::new(KAFKA_NODE), &properties)?;
+        let file = node.properties().display().to_string();
+        self.tools
+            .run(&format!("kafka-storage format -t {CLUSTER_ID} -c {file} {flags}"))?;
+        let node = node.under(self.environment("SharedArchiveFile"));
+        self.nodes.add(id, node).launch()
     }
 
-    /// Writes the file of a node, which is the same for both kinds.
-    pub(crate) fn configure(&self, id: i32) -> Result<Node> {
-        let program = match Kind::of(id) {
-            Kind::Theirs => Path::new(KAFKA_NODE),
-            Kind::Ours => &self.binary,
-        };
-        let (home, data) = (self.home.join(id.to_string()), self.data(id));
-        let node = Node::with_id(id.unsigned_abs(), program, &home, &data, &[])?;
-        let listeners = format!(
-            "PLAINTEXT://{},CONTROLLER://{}",
-            self.address(id),
-            self.controller_address(id)
-        );
-        let controllers: Vec<String> = (1..=6).map(|id| self.controller_address(id)).collect();
-        let text = format!(
+    /// A node's server.properties, which is the same for both kinds.
+    fn properties(&self, id: i32) -> String {
+        let listeners = self.nodes.addresses.listeners(id);
+        let controllers: Vec<String> = (1..=6).map(|id| self.nodes.addresses.controller(id)).collect();
+        format!(
             "node.id={id}\nlisteners={listeners}\nadvertised.listeners={listeners}\nlog.dirs={}\n\
              controller.quorum.bootstrap.servers={}\nbroker.session.timeout.ms={}\n{SETTINGS}\n",
-            data.display(),
+            self.data(id).display(),
             controllers.join(","),
             self.session_ms,
-        );
-        fs::write(node.properties(), text)?;
-        Ok(match Kind::of(id) {
-            Kind::Theirs => node.under(self.environment("SharedArchiveFile")),
-            Kind::Ours => node,
-        })
+        )
     }
 
     /// The words before a node of Apache Kafka, which reads or writes the archive of its classes as `flag` says.
@@ -223,7 +193,9 @@ impl Cluster {
     }
 
     fn archive(&self) -> PathBuf {
-        self.home.with_file_name(format!("kafka-{}.jsa", self.version))
+        self.nodes
+            .home
+            .with_file_name(format!("kafka-{}.jsa", self.version))
     }
 
     /// Has a node of Apache Kafka, alone, write the archive of its classes, unless that is there: it halves each start.
@@ -231,7 +203,7 @@ impl Cluster {
         if self.archive().exists() {
             return Ok(());
         }
-        let home = self.home.join("alone");
+        let home = self.nodes.home.join("alone");
         let node = Node::new(Path::new(KAFKA_NODE), &home, &home.join("data"), &[])?;
         let file = node.properties().display().to_string();
         self.tools
@@ -243,95 +215,34 @@ impl Cluster {
             node.bootstrap()
         ))?;
         node.signal(rustix::process::Signal::TERM)?;
-        node.wait_for_end(PATIENCE).map(drop)
+        node.wait_for_end(TIMEOUT).map(drop)
     }
 
     /// The log directory of a node, which has its metadata too.
     pub(crate) fn data(&self, id: i32) -> PathBuf {
-        self.home.join(format!("{id}/data"))
-    }
-
-    /// Where a node listens for clients.
-    pub(crate) fn address(&self, id: i32) -> String {
-        format!("127.0.0.1:{}", self.port + id)
-    }
-
-    /// Where it listens as a controller.
-    pub(crate) fn controller_address(&self, id: i32) -> String {
-        self.address(id + TO_CONTROLLER)
-    }
-
-    /// The addresses of the members.
-    pub(crate) fn bootstrap(&self) -> String {
-        let addresses: Vec<String> = self.nodes.keys().map(|id| self.address(*id)).collect();
-        addresses.join(",")
-    }
-
-    /// The members.
-    pub(crate) fn ids(&self) -> Vec<i32> {
-        self.nodes.keys().copied().collect()
-    }
-
-    pub(crate) fn node(&mut self, id: i32) -> Result<&mut Node> {
-        self.nodes
-            .get_mut(&id)
-            .with_context(|| format!("there is no node {id}"))
-    }
-
-    /// Stops a node in order, and for good.
-    pub(crate) fn retire(&mut self, id: i32) -> Result<()> {
-        let node = self.node(id)?;
-        node.signal(rustix::process::Signal::TERM)?;
-        let status = node.wait_for_end(PATIENCE)?;
-        // A virtual machine ends with the number of the signal.
-        ensure!(
-            status.success() || Kind::of(id) == Kind::Theirs,
-            "node {id} stopped with {status}"
-        );
-        self.nodes.remove(&id);
-        Ok(())
-    }
-
-    /// Waits until each node has said that it serves; none may have ended.
-    pub(crate) fn wait_until_serving(&mut self) -> Result<()> {
-        for (id, node) in &mut self.nodes {
-            node.wait_until_serving().with_context(|| format!("node {id}"))?;
-            ensure!(
-                node.is_running(),
-                "node {id} has ended by itself; see {}",
-                node.log().display()
-            );
-        }
-        Ok(())
+        self.nodes.dir(id).join("data")
     }
 
     /// Runs one of Apache Kafka's tools against the members; what it printed.
     pub(crate) fn tool(&self, name: &str, words: &str) -> Result<String> {
-        self.tools
-            .run(&format!("{name} --bootstrap-server {} {words}", self.bootstrap()))
+        self.tools.run(&format!(
+            "{name} --bootstrap-server {} {words}",
+            self.nodes.bootstrap()
+        ))
     }
 
-    /// Waits until nothing moves and all copies are in sync, in the eyes of every node; all partitions.
-    pub(crate) fn wait_until_whole(&mut self) -> Result<Vec<Partition>> {
-        self.wait_until_serving()?;
-        let whole = at_length(|| {
-            let mut all = Vec::new();
-            for id in self.nodes.keys() {
-                all = layout::partitions(&self.address(*id), None)?;
-                if let Some(lacking) = all.iter().find(|it| !it.is_whole() || it.replicas.len() != 3) {
-                    bail!("node {id} has {lacking:?}");
-                }
-            }
-            Ok(all)
-        });
-        self.wait_until_serving()?;
-        whole
+    /// Waits until nothing moves and every node reports all replicas in the ISR. Returns all partitions.
+    pub(crate) fn wait_until_in_sync(&mut self) -> Result<Vec<Partition>> {
+        self.nodes.wait_until_serving()?;
+        let partitions = at_length(|| self.nodes.check_three_replicas());
+        self.nodes.wait_until_serving()?;
+        partitions
     }
 
     /// Has the first replica of each partition lead it; all partitions.
     pub(crate) fn elect_preferred(&mut self) -> Result<Vec<Partition>> {
         at_length(|| {
-            let all = self.wait_until_whole()?;
+            let all = self.wait_until_in_sync()?;
             if let Some(other) = all.iter().find(|it| it.replicas.first() != Some(&it.leader)) {
                 self.tool(
                     "kafka-leader-election",
@@ -342,16 +253,4 @@ impl Cluster {
             Ok(all)
         })
     }
-}
-
-/// One less than the first of the ports of six nodes, below those that the system gives to whoever connects. Those of nodes
-/// that join later stay unused for long, so each process begins to look at another place.
-fn free_ports() -> Result<i32> {
-    let is_free =
-        |port| u16::try_from(port).is_ok_and(|it| TcpListener::bind((Ipv4Addr::LOCALHOST, it)).is_ok());
-    let own = i32::try_from(std::process::id() % 200)?;
-    (own..own + 200)
-        .map(|place| 12_000 + place % 200 * 15)
-        .find(|port| (1..=2 * TO_CONTROLLER).all(|it| is_free(port + it)))
-        .context("no free ports between 12000 and 15000")
 }

@@ -19,11 +19,11 @@ const BROKER_RESOURCE: i8 = 4;
 /// Sets the limit of the topic, of all brokers and of one broker through each kind, and takes it back through the other.
 pub(super) fn check(cluster: &mut Cluster) -> Result<()> {
     for kind in [Kind::Theirs, Kind::Ours] {
-        let (door, other, all) = (kind.ids()[0], kind.other().ids()[0], cluster.ids());
+        let (door, other, all) = (kind.ids()[0], kind.other().ids()[0], cluster.nodes.ids());
         let own = door.to_string();
         // Apache Kafka would ignore it, so no controller takes it.
         let answer = alter(
-            &cluster.address(door),
+            &cluster.nodes.address(door),
             (TOPIC_RESOURCE, TOPIC),
             "durability",
             Some("fsync"),
@@ -43,7 +43,7 @@ pub(super) fn check(cluster: &mut Cluster) -> Result<()> {
             ),
         ] {
             for (door, value, limited) in [(door, Some(LIMIT), limited), (back, None, &[][..])] {
-                at_length(|| alter(&cluster.address(door), resource, key, value))
+                at_length(|| alter(&cluster.nodes.address(door), resource, key, value))
                     .and_then(|()| at_length(|| only_these_refuse(cluster, limited)))
                     .with_context(|| format!("{key}={value:?} for {resource:?} through node {door}"))?;
             }
@@ -54,7 +54,7 @@ pub(super) fn check(cluster: &mut Cluster) -> Result<()> {
 
 fn only_these_refuse(cluster: &mut Cluster, limited: &[i32]) -> Result<()> {
     for partition in cluster.elect_preferred()?.iter().filter(|it| it.topic == TOPIC) {
-        let code = produce(&cluster.address(partition.leader), partition.index)?;
+        let code = produce(&cluster.nodes.address(partition.leader), partition.index)?;
         let wanted = if limited.contains(&partition.leader) {
             MESSAGE_TOO_LARGE
         } else {

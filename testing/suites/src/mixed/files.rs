@@ -59,7 +59,7 @@ pub(super) fn check(cluster: &Cluster) -> Result<()> {
 
 /// Copies of a node's files of metadata: it goes on writing and deleting them, and the shell wants the directory for itself.
 fn copies(cluster: &Cluster, id: i32, extension: &str) -> Result<Vec<PathBuf>> {
-    let folder = fresh_dir(&cluster.home.join("copies/metadata"))?;
+    let folder = fresh_dir(&cluster.nodes.home.join("copies/metadata"))?;
     for file in files_of(&cluster.data(id).join("__cluster_metadata-0"), &[extension])? {
         fs::copy(&file, folder.join(file.file_name().unwrap_or_default()))?;
     }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
+use harness::program::note;
 use harness::replicas::records;
 
 use super::cluster::{Cluster, Kind};
@@ -93,7 +94,7 @@ fn kill_leader(cluster: &mut Cluster, load: &mut Load, victim: i32) -> Result<Ve
         led.retain(|it| it.leader == victim && has_records(it.name()));
         load.wait_for_writes()?;
         kill(cluster, load, victim)?;
-        let mut taken = cluster.wait_until_whole()?;
+        let mut taken = cluster.wait_until_in_sync()?;
         taken.retain(|it| {
             Kind::of(it.leader) != Kind::of(victim) && led.iter().any(|was| was.name() == it.name())
         });
@@ -108,8 +109,8 @@ fn kill_leader(cluster: &mut Cluster, load: &mut Load, victim: i32) -> Result<Ve
 pub(super) fn kill(cluster: &mut Cluster, load: &mut Load, victim: i32) -> Result<()> {
     load.busy()?;
     std::thread::sleep(BUSY);
-    cluster.node(victim)?.kill()?;
+    cluster.nodes.kill(victim)?;
     load.calm()?;
-    cluster.tools.note(&format!("node {victim} was killed"))?;
-    cluster.node(victim)?.start()
+    note(&cluster.nodes.home, &format!("node {victim} was killed"))?;
+    cluster.nodes.resume(victim)
 }

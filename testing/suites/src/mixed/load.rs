@@ -17,15 +17,14 @@
 //! ```
 
 use std::process::Command;
-use std::time::Instant;
 
-use anyhow::{Result, bail, ensure};
+use anyhow::{Result, bail};
 use harness::load::Notes;
 use harness::program::Printed as _;
 use harness::script::Script;
-use harness::time::patiently;
+use harness::time::{retry, wait_until};
 
-use super::cluster::{Cluster, LOOK, PATIENCE, at_length};
+use super::cluster::{Cluster, POLL_INTERVAL, TIMEOUT, at_length};
 use super::history::{Fault, Held, READERS, Told};
 use super::tools::java;
 
@@ -59,9 +58,9 @@ impl Load {
                 "--alter --group {library}-share --add-config share.auto.offset.reset=earliest,share.isolation.level=read_committed"
             );
             at_length(|| cluster.tool("kafka-configs", &words))?;
-            let notes = cluster.home.join(format!("{library}.tsv"));
+            let notes = cluster.nodes.home.join(format!("{library}.tsv"));
             // They outlive the nodes that they began with.
-            let all: Vec<String> = (1..=6).map(|id| cluster.address(id)).collect();
+            let all: Vec<String> = (1..=6).map(|id| cluster.nodes.address(id)).collect();
             command.args([all.join(","), PARTITIONS.to_string()]).arg(&notes);
             clients.push((
                 Script::start(&mut command, notes.with_extension("log"))?,
@@ -103,15 +102,11 @@ impl Load {
 
     /// Hears until nothing is lacking.
     fn wait(&mut self, lacking: impl Fn(&Told) -> Option<String>) -> Result<()> {
-        let deadline = Instant::now() + PATIENCE;
-        loop {
+        wait_until(TIMEOUT, POLL_INTERVAL, || {
             self.hear()?;
-            let Some(what) = lacking(&self.told) else {
-                return Ok(());
-            };
-            ensure!(Instant::now() < deadline, "after {PATIENCE:?}: {what}");
-            std::thread::sleep(LOOK);
-        }
+            Ok(lacking(&self.told).is_none())
+        })?;
+        lacking(&self.told).map_or(Ok(()), |what| bail!("after {TIMEOUT:?}: {what}"))
     }
 
     /// Waits until each producer has had a record acknowledged from now on.
@@ -144,7 +139,7 @@ impl Load {
         self.say("finish")?;
         self.wait(Told::unfinished)?;
         // A marker is written some time after its commit was acknowledged.
-        let held = patiently(PATIENCE / 4, LOOK * 8, || {
+        let held = retry(TIMEOUT / 4, POLL_INTERVAL * 8, || {
             let held = held(cluster, "read_committed")?;
             kept(&self.told.judge(&held)).map(|()| held)
         })?;
@@ -161,10 +156,10 @@ pub(super) fn held(cluster: &Cluster, isolation: &str) -> Result<Held> {
     for topic in topics() {
         let mut kcat = Command::new("timeout");
         kcat.args([
-            &PATIENCE.as_secs().to_string(),
+            &TIMEOUT.as_secs().to_string(),
             "kcat",
             "-b",
-            &cluster.bootstrap(),
+            &cluster.nodes.bootstrap(),
             "-t",
             &topic,
         ]);

@@ -20,6 +20,7 @@ use std::time::Instant;
 use anyhow::{Context as _, Result, ensure};
 use clap::{Args, ValueEnum};
 use harness::node::files_of;
+use harness::program::note;
 use harness::rounds::{Rounds, Start};
 use serde_json::json;
 
@@ -106,7 +107,7 @@ fn live(cluster: &mut Cluster, first: Kind, options: &Options) -> Result<String>
     let (second, began) = (first.other(), Instant::now());
     let tell = |cluster: &Cluster, what: &str| {
         println!("{:4} s: {what}", began.elapsed().as_secs());
-        cluster.tools.note(what)
+        note(&cluster.nodes.home, what)
     };
     cluster.archive_classes()?;
     cluster.begin(first)?;
@@ -172,12 +173,12 @@ fn leave(cluster: &mut Cluster, kind: Kind) -> Result<()> {
     let tool = |cluster: &Cluster, words: &str| {
         cluster.tools.run(&format!(
             "kafka-cluster {words} --bootstrap-server {}",
-            cluster.bootstrap()
+            cluster.nodes.bootstrap()
         ))
     };
     for id in kind.ids() {
         quorum::remove(cluster, id)?;
-        cluster.retire(id)?;
+        cluster.nodes.remove(id)?;
         at_length(|| tool(cluster, &format!("unregister --id {id}")))?;
     }
     at_length(|| {
@@ -187,7 +188,7 @@ fn leave(cluster: &mut Cluster, kind: Kind) -> Result<()> {
             .filter_map(|line| line.split(' ').next()?.parse().ok())
             .collect();
         ids.sort_unstable();
-        ensure!(ids == cluster.ids(), "the brokers are {listed}");
+        ensure!(ids == cluster.nodes.ids(), "the brokers are {listed}");
         Ok(())
     })
 }
@@ -213,7 +214,7 @@ fn check_protocols(cluster: &Cluster) -> Result<()> {
 
 /// The judge can fail: the same cluster is read with what was aborted, loses a record, and has a replica damaged.
 fn control(cluster: &mut Cluster, load: &Load) -> Result<()> {
-    let file = cluster.home.join("delete.json");
+    let file = cluster.nodes.home.join("delete.json");
     let lost =
         json!({"version": 1, "partitions": [{"topic": "java-idempotent", "partition": 0, "offset": 1}]});
     fs::write(&file, lost.to_string())?;
@@ -228,7 +229,7 @@ fn control(cluster: &mut Cluster, load: &Load) -> Result<()> {
             "the control: the judge does not find {fault:?}"
         );
     }
-    let all = cluster.wait_until_whole()?;
+    let all = cluster.wait_until_in_sync()?;
     let partition = all
         .iter()
         .find(|it| it.topic == "java-plain")

@@ -42,7 +42,7 @@ pub(super) fn status(cluster: &Cluster) -> Result<Status> {
 
 /// Has a controller vote. It is refused until it has caught up, and while another change is under way.
 pub(super) fn add(cluster: &mut Cluster, id: i32) -> Result<()> {
-    let file = cluster.node(id)?.properties().display().to_string();
+    let file = cluster.nodes.node(id)?.properties().display().to_string();
     at_length(|| {
         if !status(cluster)?.voters.contains_key(&id) {
             let printed = cluster.tool(TOOL, &format!("--command-config {file} add-controller"))?;
@@ -99,14 +99,20 @@ pub(super) fn hand_to(cluster: &mut Cluster, kind: Kind) -> Result<i32> {
 /// Asked at any member, as a broker and as a controller, the tool says that the members vote and keep up.
 pub(super) fn check(cluster: &Cluster) -> Result<()> {
     let doors = |id| {
-        let controller = format!("--bootstrap-controller {}", cluster.controller_address(id));
-        [format!("--bootstrap-server {}", cluster.address(id)), controller]
+        let controller = format!(
+            "--bootstrap-controller {}",
+            cluster.nodes.addresses.controller(id)
+        );
+        [
+            format!("--bootstrap-server {}", cluster.nodes.address(id)),
+            controller,
+        ]
     };
-    for door in cluster.ids().into_iter().flat_map(doors) {
+    for door in cluster.nodes.ids().into_iter().flat_map(doors) {
         at_length(|| {
             let status = parse(&cluster.tools.run(&format!("{TOOL} {door} describe --status"))?)?;
             ensure!(
-                status.voters.keys().eq(&cluster.ids()),
+                status.voters.keys().eq(&cluster.nodes.ids()),
                 "the voters are {:?}",
                 status.voters
             );

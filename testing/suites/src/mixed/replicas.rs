@@ -23,7 +23,7 @@ fn alternating(index: i32) -> [i32; 3] {
 pub(super) fn spread(cluster: &mut Cluster) -> Result<()> {
     let row =
         |it: &Partition| json!({"topic": it.topic, "partition": it.index, "replicas": alternating(it.index)});
-    let rows: Vec<Value> = cluster.wait_until_whole()?.iter().map(row).collect();
+    let rows: Vec<Value> = cluster.wait_until_in_sync()?.iter().map(row).collect();
     execute(cluster, &json!({"version": 1, "partitions": rows}).to_string())?;
     let all = cluster.elect_preferred()?;
     let astray = all.iter().find(|it| it.replicas != alternating(it.index));
@@ -34,12 +34,12 @@ pub(super) fn spread(cluster: &mut Cluster) -> Result<()> {
 /// Moves every partition to the nodes of a kind, as the tool proposes it.
 pub(super) fn gather(cluster: &mut Cluster, kind: Kind) -> Result<()> {
     let topics: BTreeSet<String> = cluster
-        .wait_until_whole()?
+        .wait_until_in_sync()?
         .into_iter()
         .map(|it| it.topic)
         .collect();
     let topics: Vec<Value> = topics.iter().map(|topic| json!({"topic": topic})).collect();
-    let file = cluster.home.join("topics.json");
+    let file = cluster.nodes.home.join("topics.json");
     fs::write(&file, json!({"version": 1, "topics": topics}).to_string())?;
     let brokers = kind.ids().map(|id| id.to_string()).join(",");
     let words = format!(
@@ -54,7 +54,7 @@ pub(super) fn gather(cluster: &mut Cluster, kind: Kind) -> Result<()> {
             .find(|line| line.starts_with('{'))
             .context("the tool proposes nothing")?,
     )?;
-    let all = cluster.wait_until_whole()?;
+    let all = cluster.wait_until_in_sync()?;
     let astray = all
         .iter()
         .find(|it| it.replicas.iter().any(|id| Kind::of(*id) != kind));
@@ -64,7 +64,7 @@ pub(super) fn gather(cluster: &mut Cluster, kind: Kind) -> Result<()> {
 
 /// With a throttle, which the tool sets on brokers of both kinds and takes back.
 fn execute(cluster: &Cluster, plan: &str) -> Result<()> {
-    let file = cluster.home.join("plan.json");
+    let file = cluster.nodes.home.join("plan.json");
     fs::write(&file, plan)?;
     let run = |words| {
         cluster.tool(
@@ -91,7 +91,7 @@ fn execute(cluster: &Cluster, plan: &str) -> Result<()> {
 /// All that the leader of a partition holds now, each replica comes to hold; how many bytes that is.
 pub(super) fn compare(cluster: &mut Cluster) -> Result<usize> {
     let mut bytes = 0;
-    for partition in cluster.wait_until_whole()? {
+    for partition in cluster.wait_until_in_sync()? {
         bytes += at_length(|| compare_one(cluster, &partition))?;
     }
     Ok(bytes)

@@ -3,14 +3,13 @@
 //! Every command stands in `commands.log` beside the nodes' folders, with its time and with what it printed.
 
 use std::cell::RefCell;
-use std::fs::{self, OpenOptions};
-use std::io::Write as _;
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context as _, Result, ensure};
+use harness::program::note;
 use harness::script::Script;
-use harness::time::now_ms;
 
 /// A short life is cheaper without the optimizing compiler and the verifier. Logs have the time of `commands.log`.
 pub(super) const JAVA_OPTIONS: &str = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions \
@@ -87,25 +86,14 @@ impl Tools {
             }
             class => class,
         };
-        self.note(&format!("$ {line}"))?;
+        note(&self.home, &format!("$ {line}"))?;
         let mut script = self.script.borrow_mut();
         script.say(&format!("{class}\t{}", words.replace(' ', "\t")))?;
         let code = script.answer()?;
         let printed = String::from_utf8_lossy(&fs::read(self.home.join("printed"))?).into_owned();
         let beginning: String = printed.chars().take(NOTED_MAX).collect();
-        self.note(&format!("exit {code}\n{beginning}"))?;
+        note(&self.home, &format!("exit {code}\n{beginning}"))?;
         ensure!(code == "0", "{line} (exit {code}): {beginning}");
         Ok(printed)
-    }
-
-    /// Adds a line to the log, behind the time of day in UTC.
-    pub(crate) fn note(&self, line: &str) -> Result<()> {
-        let mut log = OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(self.home.join("commands.log"))?;
-        let (seconds, ms) = (now_ms() / 1000, now_ms() % 1000);
-        let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
-        Ok(writeln!(log, "{hour:02}:{minute:02}:{second:02}.{ms:03} {line}")?)
     }
 }

@@ -10,7 +10,8 @@ use std::process::Stdio;
 
 use anyhow::{Context as _, Result, ensure};
 use clap::Args;
-use harness::node::{Node, free_port, fresh_dir};
+use harness::node::{Node, fresh_dir};
+use harness::ports::free_port;
 use harness::script::Script;
 
 /// Which checks.
