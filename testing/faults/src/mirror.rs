@@ -4,9 +4,8 @@
 //! when it happens; meanwhile librdkafka compares the wave before and deletes it on both sides, which keeps the disk small.
 //! At the end the target has nothing more, and the same ends, group offsets and ACLs. The clients are in `peers/mirror`.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
@@ -15,7 +14,7 @@ use clap::{Args, ValueEnum};
 use harness::cluster::{Cluster, IDS};
 use harness::node::fresh_dir;
 use harness::peers::KAFKA_NODE;
-use harness::program::Owned;
+use harness::program::{Owned, append_to};
 use harness::random::Random;
 use harness::script::Script;
 use harness::time::retry;
@@ -79,14 +78,13 @@ struct Written {
     is_idle: bool,
 }
 
-struct Campaign<'c> {
+struct Campaign {
     // Clients end before the nodes do.
     mirror: Option<Owned>,
     writer: Script,
     judge: Script,
     source: Cluster,
     target: Cluster,
-    binary: &'c Path,
     home: PathBuf,
     random: Random,
     killed: Vec<Victim>,
@@ -116,8 +114,8 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     Ok(played.is_ok())
 }
 
-impl<'c> Campaign<'c> {
-    fn start(binary: &'c Path, home: &Path, options: &Options) -> Result<Campaign<'c>> {
+impl Campaign {
+    fn start(binary: &Path, home: &Path, options: &Options) -> Result<Campaign> {
         let theirs = match options.from {
             Maker::Kafka => Path::new(KAFKA_NODE),
             Maker::Gracchus => binary,
@@ -134,7 +132,6 @@ impl<'c> Campaign<'c> {
             judge: Script::start(&mut judge, home.join("judge.log"))?,
             source,
             target,
-            binary,
             home: home.to_owned(),
             random: Random(options.seed),
             killed: Vec::new(),
@@ -223,24 +220,17 @@ impl<'c> Campaign<'c> {
     /// Kills the one that runs.
     fn start_mirror(&mut self) -> Result<()> {
         self.mirror = None;
-        let log = self.home.join("mirror.log");
-        let log = OpenOptions::new().create(true).append(true).open(log)?;
-        let child = Command::new(self.binary)
-            .args([
-                "mirror",
-                "run",
-                "--include",
-                "mirrored-.*",
-                "--interval-ms",
-                "1000",
-            ])
-            .args(["--from", &self.source.bootstrap(), "-b", &self.target.bootstrap()])
-            .args(["--replication-factor", COPIES[1]])
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()?;
-        self.mirror = Some(Owned(child));
+        let log = append_to(&self.home.join("mirror.log"))?;
+        let mut mirror = self
+            .target
+            .command("mirror run --include mirrored-.* --interval-ms 1000");
+        mirror.args([
+            "--from",
+            &self.source.bootstrap(),
+            "--replication-factor",
+            COPIES[1],
+        ]);
+        self.mirror = Some(Owned::spawn(&mut mirror, log)?);
         Ok(())
     }
 

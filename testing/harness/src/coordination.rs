@@ -2,7 +2,6 @@
 //!
 //! A campaign writes the files of a quorum, and has each node made ready here. So it is the same campaign either way.
 
-use std::fs;
 use std::path::Path;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -66,8 +65,7 @@ impl Coordination {
         let Some(connect) = &self.connect else {
             return node.format_with(arguments);
         };
-        let file = fs::read_to_string(node.properties())?;
-        Ok(fs::write(node.properties(), on_zookeeper(&file, connect))?)
+        node.edit_properties(|file| on_zookeeper(file, connect))
     }
 }
 

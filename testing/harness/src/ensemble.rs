@@ -1,6 +1,6 @@
 //! Three servers of Debian's ZooKeeper on this machine, and ZooKeeper's own command line.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
@@ -12,7 +12,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::node::fresh_dir;
 use crate::ports::free_block;
-use crate::program::Owned;
+use crate::program::{Owned, append_to};
 use crate::time::retry;
 
 /// How many servers there are. They are counted from 0.
@@ -126,22 +126,16 @@ impl Ensemble {
     /// Starts a server anew, without waiting for it: alone it never serves.
     pub fn launch(&mut self, server: usize) -> Result<()> {
         self.kill(server)?;
-        let log = self.file(server, "log");
-        let log = OpenOptions::new().create(true).append(true).open(log)?;
-        let child = Command::new("java")
-            .args(SMALL)
+        let log = append_to(&self.file(server, "log"))?;
+        let mut java = Command::new("java");
+        java.args(SMALL)
             .arg(self.login_flag())
             .args(["-Dzookeeper.jmx.log4j.disable=true", "-cp", CLASSES])
             .arg("-Dorg.slf4j.simpleLogger.showDateTime=true")
             .arg("-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS")
             .arg("org.apache.zookeeper.server.quorum.QuorumPeerMain")
-            .arg(self.file(server, "cfg"))
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .context("cannot start java")?;
-        self.servers[server] = Some(Owned(child));
+            .arg(self.file(server, "cfg"));
+        self.servers[server] = Some(Owned::spawn(&mut java, log)?);
         Ok(())
     }
 

@@ -153,3 +153,27 @@ pub fn skip_tags(answer: &mut Answer<'_>) -> Result<()> {
     }
     Ok(())
 }
+
+/// Sets a config, or deletes it, with IncrementalAlterConfigs 1 on this broker. A client would choose the broker itself.
+pub fn alter_config(address: &str, (kind, name): (i8, &str), key: &str, value: Option<&str>) -> Result<()> {
+    let mut request = Frame::new(44, 1);
+    request.array(1);
+    request.i8(kind);
+    request.bytes(name.as_bytes());
+    request.array(1);
+    request.bytes(key.as_bytes());
+    request.i8(i8::from(value.is_none()));
+    match value {
+        Some(value) => request.bytes(value.as_bytes()),
+        None => request.null(),
+    }
+    request.end();
+    request.end();
+    request.i8(0);
+    request.end();
+    let bytes = call(address, request)?;
+    let mut answer = Answer::new(&bytes);
+    let (_throttle, _count, code) = (answer.i32()?, answer.length()?, answer.i16()?);
+    ensure!(code == 0, "error {code}: {}", answer.string()?);
+    Ok(())
+}

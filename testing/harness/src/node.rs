@@ -1,16 +1,16 @@
 //! One broker process with its configuration file, directory and log.
 
 use std::ffi::{OsStr, OsString};
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::ports::free_port;
-use crate::program::{Owned, Printed as _};
+use crate::program::{Owned, Printed as _, append_to};
 
 /// The id with which every node is formatted.
 pub const CLUSTER_ID: &str = "MkU3OEVBNTcwNTJENDM2Qg";
@@ -118,6 +118,12 @@ impl Node {
         self.home.join("server.properties")
     }
 
+    /// Rewrites the configuration file. The change takes effect at the next start.
+    pub fn edit_properties(&self, edit: impl FnOnce(&str) -> String) -> Result<()> {
+        let file = self.properties();
+        Ok(fs::write(&file, edit(&fs::read_to_string(&file)?))?)
+    }
+
     /// The file that takes everything the broker prints.
     pub fn log(&self) -> PathBuf {
         self.home.join("server.log")
@@ -140,20 +146,17 @@ impl Node {
 
     /// Starts the process without waiting for it to serve.
     pub fn launch(&mut self) -> Result<()> {
-        let log = OpenOptions::new().create(true).append(true).open(self.log())?;
+        let log = append_to(&self.log())?;
         self.log_start = log.metadata()?.len();
         let binary = self.binary.clone().into_os_string();
         let mut words = self.under.iter().chain([&binary]);
-        let child = Command::new(words.next().unwrap_or(&binary))
+        let mut command = Command::new(words.next().unwrap_or(&binary));
+        command
             .args(words)
             .arg("server")
             .arg(self.properties())
-            .args(&self.flags)
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()?;
-        self.child = Some(Owned(child));
+            .args(&self.flags);
+        self.child = Some(Owned::spawn(&mut command, log)?);
         Ok(())
     }
 

@@ -1,9 +1,9 @@
 //! Child processes: commands that run to completion, and processes that are killed when their owner is dropped.
 
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::io::Write as _;
 use std::path::Path;
-use std::process::{Child, Command, ExitStatus};
+use std::process::{Child, Command, ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
@@ -39,12 +39,15 @@ pub fn cli(binary: &Path, bootstrap: &str, arguments: &str) -> Command {
     command
 }
 
+/// Opens a file for appending, and creates it if necessary.
+pub fn append_to(path: &Path) -> Result<File> {
+    let file = OpenOptions::new().create(true).append(true).open(path);
+    file.with_context(|| format!("cannot write {}", path.display()))
+}
+
 /// Appends a line to `commands.log` in `dir`, with the time of day in UTC, as in the nodes' logs.
 pub fn note(dir: &Path, line: &str) -> Result<()> {
-    let mut log = OpenOptions::new()
-        .create(true)
-        .append(true)
-        .open(dir.join("commands.log"))?;
+    let mut log = append_to(&dir.join("commands.log"))?;
     let now = now_ms();
     let (hour, minute, second, ms) = (
         now / 3_600_000 % 24,
@@ -59,6 +62,18 @@ pub fn note(dir: &Path, line: &str) -> Result<()> {
 pub struct Owned(pub Child);
 
 impl Owned {
+    /// Starts a command without input, with both of its outputs in `log`.
+    pub fn spawn(command: &mut Command, log: File) -> Result<Owned> {
+        let child = command
+            .stdin(Stdio::null())
+            .stdout(log.try_clone()?)
+            .stderr(log)
+            .spawn();
+        child
+            .map(Owned)
+            .with_context(|| format!("cannot start {}", command.get_program().display()))
+    }
+
     /// Its exit status, or `None` if it still runs after `timeout`.
     pub fn wait_for(&mut self, timeout: Duration, interval: Duration) -> Result<Option<ExitStatus>> {
         wait_until(timeout, interval, || Ok(self.0.try_wait()?.is_some()))?;

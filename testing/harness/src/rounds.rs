@@ -1,18 +1,12 @@
 //! The file in which a campaign keeps its rounds, so that it goes on where it stopped: a line each, behind the build it is of.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, Result};
 
-/// Where a campaign starts.
-pub enum Start {
-    /// After the rounds that this build has finished.
-    Resume,
-    /// At the first round.
-    Over,
-}
+use crate::program::append_to;
 
 /// The lines of one build.
 pub struct Rounds {
@@ -21,11 +15,16 @@ pub struct Rounds {
 }
 
 impl Rounds {
-    /// Also returns the lines that earlier runs of the same binary have appended, unless `start` discards them.
-    pub fn open(path: &Path, binary: &Path, start: Start) -> Result<(Rounds, Vec<String>)> {
-        if matches!(start, Start::Over) && path.exists() {
+    /// Discards the rounds of all builds.
+    pub fn clear(path: &Path) -> Result<()> {
+        if path.exists() {
             fs::remove_file(path)?;
         }
+        Ok(())
+    }
+
+    /// Also returns the lines that earlier runs of the same binary have appended.
+    pub fn open(path: &Path, binary: &Path) -> Result<(Rounds, Vec<String>)> {
         let (path, build) = (path.to_owned(), build_of(binary)?);
         let text = fs::read_to_string(&path).unwrap_or_default();
         let own = text
@@ -36,8 +35,7 @@ impl Rounds {
     }
 
     pub fn append(&self, line: &str) -> Result<()> {
-        let mut file = OpenOptions::new().create(true).append(true).open(&self.path)?;
-        Ok(writeln!(file, "{}\t{line}", self.build)?)
+        Ok(writeln!(append_to(&self.path)?, "{}\t{line}", self.build)?)
     }
 }
 

@@ -1,7 +1,6 @@
 //! The same requests, made up by the schema, to Apache Kafka and to us: every answer that differs is explained in
 //! `peers/differ/known.tsv`, or is a fault.
 
-use std::fs;
 use std::path::Path;
 use std::process::Command;
 
@@ -90,7 +89,6 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
 fn add_sasl_listener(node: &Node) -> Result<String> {
     let port = free_port()?;
     let listeners = format!("listeners=SASL://127.0.0.1:{port},PLAINTEXT");
-    let text = fs::read_to_string(node.properties())?;
-    fs::write(node.properties(), text.replace("listeners=PLAINTEXT", &listeners))?;
+    node.edit_properties(|text| text.replace("listeners=PLAINTEXT", &listeners))?;
     Ok(format!("{}:{port}", node.bootstrap()))
 }

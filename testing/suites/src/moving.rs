@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
 
@@ -14,12 +14,13 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use harness::node::output_file;
 use harness::program::Printed as _;
-use harness::rounds::{Rounds, Start};
+use harness::rounds::Rounds;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::mixed::cluster::{Cluster, Kind, POLL_INTERVAL, TIMEOUT};
 use crate::mixed::load::Load;
+use crate::mixed::record;
 
 /// From the id of a node of Apache Kafka to that of the one that replaces it.
 const TWIN: i32 = 1000;
@@ -59,12 +60,11 @@ struct Moving {
 pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     let work = work.join("move");
     fs::create_dir_all(&work)?;
-    let start = if options.restart {
-        Start::Over
-    } else {
-        Start::Resume
-    };
-    let (rounds, earlier) = Rounds::open(&work.join("rounds.tsv"), binary, start)?;
+    let path = work.join("rounds.tsv");
+    if options.restart {
+        Rounds::clear(&path)?;
+    }
+    let (rounds, earlier) = Rounds::open(&path, binary)?;
     let manner = if options.straight {
         "straight"
     } else {
@@ -77,20 +77,8 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     }
     let home = work.join(&options.kafka);
     let cluster = Cluster::new(binary, &home, &options.kafka, 9000)?;
-    match Moving::begin(cluster).and_then(|moving| moving.go(options)) {
-        Ok(figures) => {
-            rounds.append(&format!("{name} {figures}"))?;
-            println!("\t{name} {figures}");
-            Ok(true)
-        }
-        Err(error) => {
-            println!(
-                "\t{name} {}",
-                format!("{error:#}").lines().next().unwrap_or_default()
-            );
-            Err(error.context(format!("see {}", home.display())))
-        }
-    }
+    let outcome = Moving::begin(cluster).and_then(|moving| moving.go(options));
+    record(&rounds, &name, &home, outcome).map(|()| true)
 }
 
 fn retry<T>(attempt: impl FnMut() -> Result<T>) -> Result<T> {
@@ -217,6 +205,14 @@ impl Moving {
         command
     }
 
+    /// An output file of the latest `gracchus move`.
+    fn run_file(&self, extension: &str) -> PathBuf {
+        self.cluster
+            .nodes
+            .home
+            .join(format!("run-{}.{extension}", self.runs))
+    }
+
     /// Starts the command for the way to a kind of nodes.
     fn launch(&mut self, to: Kind, flags: &str) -> Result<Child> {
         self.runs += 1;
@@ -230,15 +226,7 @@ impl Moving {
             self.began.elapsed().as_secs(),
             self.runs
         );
-        let file = |extension| {
-            output_file(
-                &self
-                    .cluster
-                    .nodes
-                    .home
-                    .join(format!("run-{}.{extension}", self.runs)),
-            )
-        };
+        let file = |extension| output_file(&self.run_file(extension));
         let mut command = self.gracchus(&format!("move {way} -o json --port-offset 3 {flags}"));
         Ok(command
             .stdin(Stdio::null())
@@ -253,14 +241,7 @@ impl Moving {
         let ended = self.follow(&mut child);
         child.kill()?;
         let status = child.wait()?;
-        let said = |extension| {
-            fs::read_to_string(
-                self.cluster
-                    .nodes
-                    .home
-                    .join(format!("run-{}.{extension}", self.runs)),
-            )
-        };
+        let said = |extension| fs::read_to_string(self.run_file(extension));
         let log = said("log")?;
         let last = log.lines().rev().take(3).collect::<Vec<_>>().join(" | ");
         ended.with_context(|| format!("`move {flags}`, which said last: {last}"))?;
@@ -372,7 +353,7 @@ impl Moving {
     fn retire(&mut self, to: Kind) -> Result<()> {
         self.step(to, "--step check,nodes,trial,replicas,voters", 0)?;
         self.step(to, "--step all --wait 0", LEFT_TO_SEE_TO)?;
-        let log = fs::read_to_string(self.cluster.nodes.home.join(format!("run-{}.log", self.runs)))?;
+        let log = fs::read_to_string(self.run_file("log"))?;
         let servers = to.ids().map(|place| self.cluster.nodes.address(place)).join(",");
         let stopped = ids(to.other()).map(|id| id.to_string()).join(", ");
         for words in [

@@ -1,14 +1,14 @@
 //! The samples, one line of JSON each, written when measured.
 
 use std::collections::BTreeMap;
-use std::fmt;
-use std::fs::{self, OpenOptions};
 use std::hash::{DefaultHasher, Hasher as _};
 use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::{fmt, fs};
 
 use anyhow::{Context as _, Result};
+use harness::program::append_to;
 use serde::{Deserialize, Serialize};
 
 use super::subject::Subject;
@@ -143,7 +143,7 @@ impl Ledger {
             if let Some(folder) = path.parent() {
                 fs::create_dir_all(folder)?;
             }
-            let mut file = OpenOptions::new().create(true).append(true).open(path)?;
+            let mut file = append_to(path)?;
             writeln!(file, "{}", serde_json::to_string(&sample)?)?;
             file.sync_data()?;
         }
@@ -199,7 +199,7 @@ mod tests {
             .append(sample("a", 2, Err(anyhow::anyhow!("it broke"))))
             .unwrap();
         // What an interruption leaves behind.
-        let mut file = OpenOptions::new().append(true).open(&path).unwrap();
+        let mut file = append_to(&path).unwrap();
         write!(file, "{{\"build\":\"one\",\"row\":\"a\",\"repet").unwrap();
 
         let ledger = open("one");

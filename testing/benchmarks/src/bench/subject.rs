@@ -3,7 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::{Duration, Instant};
 use std::{fmt, fs};
 
@@ -211,13 +211,7 @@ impl Running {
     fn process(subject: Subject, dir: PathBuf, command: impl FnOnce(&str) -> Command) -> Result<Running> {
         let port = free_port()?;
         let log = output_file(&dir.join("broker.log"))?;
-        let child = command(&port.to_string())
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()
-            .with_context(|| format!("cannot start {subject}"))?;
-        let mut child = Owned(child);
+        let mut child = Owned::spawn(&mut command(&port.to_string()), log)?;
         let deadline = Instant::now() + START_MAX;
         while TcpStream::connect((Ipv4Addr::LOCALHOST, port)).is_err() {
             if let Some(status) = child.0.try_wait()? {

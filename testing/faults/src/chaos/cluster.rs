@@ -211,11 +211,7 @@ impl Cluster {
     /// Has nodes that do not run work for a while with a scrubber that begins at once, and stops them again.
     pub(crate) fn scrub(&mut self) -> Result<Vec<Broken>> {
         for node in self.nodes.iter() {
-            let file = std::fs::read_to_string(node.properties())?;
-            std::fs::write(
-                node.properties(),
-                file + &crate::scrub::SETTINGS.join("\n") + "\n",
-            )?;
+            node.edit_properties(|file| format!("{file}{}\n", crate::scrub::SETTINGS.join("\n")))?;
         }
         let broken = self.mend()?;
         std::thread::sleep(std::time::Duration::from_secs(10));

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use harness::history::{Anomaly, Broken};
-use harness::rounds::{Rounds, Start};
+use harness::rounds::Rounds;
 
 use super::faults::Kind;
 
@@ -80,8 +80,10 @@ impl Round {
 impl Ledger {
     /// Reads what earlier runs of the same binary found, or forgets it.
     pub(crate) fn open(path: &Path, binary: &Path, restart: bool) -> Result<Ledger> {
-        let start = if restart { Start::Over } else { Start::Resume };
-        let (file, earlier) = Rounds::open(path, binary, start)?;
+        if restart {
+            Rounds::clear(path)?;
+        }
+        let (file, earlier) = Rounds::open(path, binary)?;
         let rounds = earlier.iter().filter_map(|line| Round::parse(line)).collect();
         Ok(Ledger { file, rounds })
     }

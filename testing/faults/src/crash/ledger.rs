@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use anyhow::Result;
-use harness::rounds::{Rounds, Start};
+use harness::rounds::Rounds;
 
 /// A file of lines `binary<TAB>kind<TAB>anomalies<TAB>first anomaly`.
 pub(crate) struct Ledger {
@@ -16,8 +16,10 @@ pub(crate) struct Ledger {
 impl Ledger {
     /// Reads what earlier runs of the same binary found, or forgets it.
     pub(crate) fn open(path: &Path, binary: &Path, restart: bool) -> Result<Ledger> {
-        let start = if restart { Start::Over } else { Start::Resume };
-        let (file, earlier) = Rounds::open(path, binary, start)?;
+        if restart {
+            Rounds::clear(path)?;
+        }
+        let (file, earlier) = Rounds::open(path, binary)?;
         let mut counts = BTreeMap::new();
         for line in earlier {
             if let [kind, anomalies, ..] = line.split('\t').collect::<Vec<_>>()[..] {

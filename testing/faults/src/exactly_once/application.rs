@@ -1,6 +1,6 @@
 //! The applications, and their instances: processes that are killed, and started again whenever they have ended.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, Result};
 use clap::ValueEnum;
 use harness::peers::KAFKA;
-use harness::program::Owned;
+use harness::program::{Owned, append_to};
 use harness::random::Random;
 
 /// Those of each application.
@@ -150,13 +150,12 @@ impl Instance {
         home: &Path,
     ) -> Result<Instance> {
         let files = home.join(format!("{}-{number}", application.name()));
-        let appended = |path: &Path| OpenOptions::new().create(true).append(true).open(path);
         let output = files.with_extension("out");
         let mut command = application.command(binary, bootstrap, number, &files);
         command
             .stdin(Stdio::null())
-            .stdout(appended(&output)?)
-            .stderr(appended(&files.with_extension("log"))?);
+            .stdout(append_to(&output)?)
+            .stderr(append_to(&files.with_extension("log"))?);
         Ok(Instance {
             application,
             child: Owned(

@@ -3,7 +3,7 @@
 //! Apache Kafka's own driver feeds the topics for a minute and a half and judges the results, unmodified. Two instances
 //! run exactly once on three nodes, and one of them is killed every few seconds meanwhile.
 
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ use clap::Args;
 use harness::cluster::Cluster;
 use harness::node::{fresh_dir, output_file};
 use harness::peers::KAFKA;
-use harness::program::{Owned, Printed as _};
+use harness::program::{Owned, Printed as _, append_to};
 use harness::random::Random;
 
 use super::SETTINGS;
@@ -63,10 +63,7 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         }
         let instance = |number: usize| -> Result<Owned> {
             let files = home.join(format!("instance-{number}"));
-            let log = OpenOptions::new()
-                .create(true)
-                .append(true)
-                .open(files.with_extension("log"))?;
+            let log = append_to(&files.with_extension("log"))?;
             let mut command = Command::new(example(binary, "smoke"));
             command
                 .args([&bootstrap, protocol])
@@ -107,13 +104,7 @@ fn drive(
         .args(["run", "streams-smoke-test"])
         .arg(&properties)
         .arg("run");
-    let mut driver = Owned(
-        command
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            .spawn()?,
-    );
+    let mut driver = Owned::spawn(&mut command, log)?;
     let (began, mut kills) = (Instant::now(), 0);
     while driver.0.try_wait()?.is_none() {
         ensure!(

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use anyhow::Result;
 use harness::history::{Anomaly, Broken};
-use harness::rounds::{Rounds, Start};
+use harness::rounds::Rounds;
 use serde::{Deserialize, Serialize};
 
 /// During a step the 99th percentile of produces stays below so many times the quiet one.
@@ -71,7 +71,7 @@ pub(super) struct Ledger {
 impl Ledger {
     /// Reads what earlier runs of this build found.
     pub(super) fn open(path: &Path, binary: &Path) -> Result<Ledger> {
-        let (file, lines) = Rounds::open(path, binary, Start::Resume)?;
+        let (file, lines) = Rounds::open(path, binary)?;
         let rounds = lines
             .iter()
             .filter_map(|json| serde_json::from_str(json).ok())

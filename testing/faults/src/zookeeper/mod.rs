@@ -20,7 +20,7 @@ use clap::{Args, ValueEnum as _};
 use harness::history::none_of;
 use harness::load::{Load, Producers, wait_for_writes};
 use harness::random::Random;
-use harness::rounds::{Rounds, Start};
+use harness::rounds::Rounds;
 use harness::time::now_ms;
 
 use cluster::{Access, Cluster};
@@ -81,12 +81,11 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     names.retain(|name| options.only.is_empty() || options.only.contains(name));
     let home = work.join("zookeeper");
     fs::create_dir_all(&home)?;
-    let start = if options.restart {
-        Start::Over
-    } else {
-        Start::Resume
-    };
-    let (file, passed) = Rounds::open(&home.join("ledger.tsv"), binary, start)?;
+    let path = home.join("ledger.tsv");
+    if options.restart {
+        Rounds::clear(&path)?;
+    }
+    let (file, passed) = Rounds::open(&path, binary)?;
     let mut campaign = Campaign {
         binary,
         home: home.canonicalize()?,

@@ -87,22 +87,7 @@ pub(super) fn create(address: &str, name: &str, partitions: i32, timeout: Durati
 
 /// Gives a topic another ballast, by IncrementalAlterConfigs 1.
 pub(super) fn set_ballast(address: &str, topic: &str, ballast: &str) -> Result<()> {
-    let mut frame = Frame::new(44, 1);
-    frame.array(1);
-    frame.i8(TOPIC);
-    frame.bytes(topic.as_bytes());
-    frame.array(1);
-    frame.bytes(ROOMY.as_bytes());
-    frame.i8(0);
-    frame.bytes(ballast.as_bytes());
-    frame.end();
-    frame.end();
-    frame.i8(0);
-    frame.end();
-    let bytes = call(address, frame)?;
-    let mut answer = Answer::new(&bytes);
-    let _throttle_and_count = (answer.i32()?, answer.length()?);
-    answer.no_error()
+    layout::alter_config(address, (TOPIC, topic), ROOMY, Some(ballast))
 }
 
 /// Fails unless a topic has this ballast, by DescribeConfigs 4.

@@ -190,9 +190,7 @@ fn node_of(kafka: &Path, home: &Path, release: &Release, part: Part) -> Result<N
     let settings: Vec<&str> = settings.iter().map(String::as_str).collect();
     let mut node = Node::with_id(1, kafka, home, &home.join("data"), &settings)?;
     if part == Part::Killed && !release.is_before(3, 9) {
-        let text = fs::read_to_string(node.properties())?;
-        let text = text.replace("quorum.voters=1@", "quorum.bootstrap.servers=");
-        fs::write(node.properties(), text)?;
+        node.edit_properties(|text| text.replace("quorum.voters=1@", "quorum.bootstrap.servers="))?;
         node.format_with(&["--standalone"])?;
     } else {
         node.format()?;

@@ -152,10 +152,8 @@ fn start_target(binary: &Path, home: &Path) -> Result<(Node, String)> {
     let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
     let node = Node::new(binary, &home, &home.join("data"), &[SECURED, authorizer])?;
     let secured = free_address()?;
-    let properties = fs::read_to_string(node.properties())?;
     let plain = format!("listeners=PLAINTEXT://{}", node.bootstrap());
-    let both = properties.replace(&plain, &format!("{plain},SASL://{secured}"));
-    fs::write(node.properties(), both)?;
+    node.edit_properties(|text| text.replace(&plain, &format!("{plain},SASL://{secured}")))?;
     Ok((node.serving()?, secured))
 }
 

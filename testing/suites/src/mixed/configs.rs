@@ -22,7 +22,7 @@ pub(super) fn check(cluster: &mut Cluster) -> Result<()> {
         let (door, other, all) = (kind.ids()[0], kind.other().ids()[0], cluster.nodes.ids());
         let own = door.to_string();
         // Apache Kafka would ignore it, so no controller takes it.
-        let answer = alter(
+        let answer = layout::alter_config(
             &cluster.nodes.address(door),
             (TOPIC_RESOURCE, TOPIC),
             "durability",
@@ -43,7 +43,7 @@ pub(super) fn check(cluster: &mut Cluster) -> Result<()> {
             ),
         ] {
             for (door, value, limited) in [(door, Some(LIMIT), limited), (back, None, &[][..])] {
-                at_length(|| alter(&cluster.nodes.address(door), resource, key, value))
+                at_length(|| layout::alter_config(&cluster.nodes.address(door), resource, key, value))
                     .and_then(|()| at_length(|| only_these_refuse(cluster, limited)))
                     .with_context(|| format!("{key}={value:?} for {resource:?} through node {door}"))?;
             }
@@ -66,30 +66,6 @@ fn only_these_refuse(cluster: &mut Cluster, limited: &[i32]) -> Result<()> {
             partition.leader
         );
     }
-    Ok(())
-}
-
-/// By IncrementalAlterConfigs 1, since a client would choose the node by itself.
-fn alter(address: &str, (kind, name): (i8, &str), key: &str, value: Option<&str>) -> Result<()> {
-    let mut request = Frame::new(44, 1);
-    request.array(1);
-    request.i8(kind);
-    request.bytes(name.as_bytes());
-    request.array(1);
-    request.bytes(key.as_bytes());
-    request.i8(i8::from(value.is_none()));
-    match value {
-        Some(value) => request.bytes(value.as_bytes()),
-        None => request.null(),
-    }
-    request.end();
-    request.end();
-    request.i8(0);
-    request.end();
-    let bytes = layout::call(address, request)?;
-    let mut answer = Answer::new(&bytes);
-    let (_throttle, _count, code) = (answer.i32()?, answer.length()?, answer.i16()?);
-    ensure!(code == 0, "error {code}: {}", answer.string()?);
     Ok(())
 }
 

@@ -21,7 +21,7 @@ use anyhow::{Context as _, Result, ensure};
 use clap::{Args, ValueEnum};
 use harness::node::files_of;
 use harness::program::note;
-use harness::rounds::{Rounds, Start};
+use harness::rounds::Rounds;
 use serde_json::json;
 
 use self::cluster::{Cluster, Kind, at_length};
@@ -63,12 +63,11 @@ enum Direction {
 pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     let work = work.join("mixed");
     fs::create_dir_all(&work)?;
-    let start = if options.restart {
-        Start::Over
-    } else {
-        Start::Resume
-    };
-    let (rounds, earlier) = Rounds::open(&work.join("rounds.tsv"), binary, start)?;
+    let path = work.join("rounds.tsv");
+    if options.restart {
+        Rounds::clear(&path)?;
+    }
+    let (rounds, earlier) = Rounds::open(&path, binary)?;
     for direction in &options.direction {
         let (first, word) = match direction {
             Direction::FromKafka => (Kind::Theirs, "from"),
@@ -85,21 +84,21 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         }
         let home = work.join(format!("{word}-{}", options.kafka));
         let mut cluster = Cluster::new(binary, &home, &options.kafka, options.session_ms)?;
-        match live(&mut cluster, first, options) {
-            Ok(figures) => {
-                rounds.append(&format!("{name} {figures}"))?;
-                println!("\t{name} {figures}");
-            }
-            Err(error) => {
-                println!(
-                    "\t{name} {}",
-                    format!("{error:#}").lines().next().unwrap_or_default()
-                );
-                return Err(error.context(format!("see {}", home.display())));
-            }
-        }
+        record(&rounds, &name, &home, live(&mut cluster, first, options))?;
     }
     Ok(true)
+}
+
+/// Prints the outcome of a run in `home`, and appends it to `rounds` if it passed.
+pub(crate) fn record(rounds: &Rounds, name: &str, home: &Path, outcome: Result<String>) -> Result<()> {
+    let figures = outcome.map_err(|error| {
+        let message = format!("{error:#}");
+        println!("\t{name} {}", message.lines().next().unwrap_or_default());
+        error.context(format!("see {}", home.display()))
+    })?;
+    rounds.append(&format!("{name} {figures}"))?;
+    println!("\t{name} {figures}");
+    Ok(())
 }
 
 /// The whole life of a cluster; its figures.
