@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use metadata::image::{LeaderRecovery, Partition};
 use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Uuid};
+use planted::Plant;
 use wire::internal::metadata_log::PartitionChangeRecord;
 
 use crate::brokers::BrokerError;
@@ -113,7 +114,7 @@ pub fn alter_partition(
         if !context.are_eligible(partition, proposal) {
             // An earlier attempt may still be on its way. It must not be accepted once the replica is eligible again, for
             // by then the leader may have committed records without it.
-            if partition.partition_epoch < i32::MAX {
+            if partition.partition_epoch < i32::MAX && !Plant::RefusalIsFinal.is_planted() {
                 records.push(next_epoch(proposal, partition).into());
             }
             return Err(ProposalError::IneligibleReplica);

@@ -12,6 +12,7 @@ use metadata::batch::{BatchWriter, Contents, ControlRecord, read_batch};
 use metadata::snapshot::SnapshotId;
 use metadata::{Image, LogPosition, MetadataRecord, RecordVersions, Replay};
 use model::{BrokerId, LeaderEpoch, Offset};
+use planted::Plant;
 use storage::{Random, Shortage};
 use wire::internal::metadata_log::BeginTransactionRecord;
 use wire::internal::raft::{Endpoint, LeaderChangeMessage, LeaderChangeMessageVoter};
@@ -69,8 +70,6 @@ pub struct Member {
     told: BTreeMap<BrokerId, Applicant>,
     unfinished: Unfinished,
     vouched_ms: i64,
-    /// See [`Member::plant_overlapping_changes`].
-    lets_changes_overlap: bool,
 }
 
 /// What is left of a step that lacked room or a descriptor. Nobody hears of a vote before it is on disk, so that nothing behind
@@ -112,7 +111,6 @@ impl Member {
             told: BTreeMap::new(),
             unfinished: Unfinished::default(),
             vouched_ms: i64::MIN,
-            lets_changes_overlap: false,
         }
     }
 
@@ -147,11 +145,6 @@ impl Member {
             endpoints: it.endpoints.iter().map(endpoint).collect(),
         });
         self.raft.ask_among(nodes.collect());
-    }
-
-    /// A fault for the simulator to find: the voters are changed without waiting for their last change.
-    pub fn plant_overlapping_changes(&mut self) {
-        self.lets_changes_overlap = true;
     }
 
     /// Lets something happen, and says what is left to be done. After an error but for want of room or descriptors this
@@ -294,7 +287,7 @@ impl Member {
             known: self.known.latest(),
             me: &self.voter,
             told: &self.told,
-            is_free: self.raft.may_change_voters() || self.lets_changes_overlap,
+            is_free: self.raft.may_change_voters() || Plant::TwoChangesAtOnce.is_planted(),
             now_ms,
         };
         deciding.decide(change)

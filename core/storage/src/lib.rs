@@ -29,9 +29,9 @@ pub use log::{
     AbortedTransaction, ActiveProducer, AnnouncedCut, AppendError, Appended, BatchOutline, COUNTED_EARLY,
     CleanupPolicy, ClosingLog, CompressedCheck, CopyStep, CutTicket, DeletedSegments, EpochEnd, FirstBatch,
     JudgedBatches, Known, Log, LogCheckpoint, LogConfig, LogCopy, LogOutline, LogPlace, LogReader,
-    LogToClean, LogToCopy, MoveError, OpenError, OpenTransaction, Origin, Piece, PlantedBugs, Read,
-    ReadError, RecordFault, RecoveryReport, Shutdown, StagedResumePoint, Tail, TimestampOffset, Unsynced,
-    WholeCopy, full_disk_remedy,
+    LogToClean, LogToCopy, MoveError, OpenError, OpenTransaction, Origin, Piece, Read, ReadError,
+    RecordFault, RecoveryReport, Shutdown, StagedResumePoint, Tail, TimestampOffset, Unsynced, WholeCopy,
+    full_disk_remedy,
 };
 pub use log_dir::{
     Arrival, Assigned, Checkpoints, DirLives, FolderKind, FoundFuture, FutureFate, LastShutdown, LogDir,

@@ -1,16 +1,14 @@
 //! The log directories at the start of a node: locked, known to be this node's, and how they were left (rules 93, 103,
 //! 104).
 
-use crate::config::Durability;
-use metadata::image::ConfigKind;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use metadata::Image;
 use metadata::image::Broker;
 use model::{BrokerEpoch, BrokerId, Uuid};
-use storage::{DirLives, Disk, LastShutdown, LogDir, MetaProperties, OpenError, Shutdown};
+pub use node::kept::OpenedDir;
+use storage::{Disk, LogDir, MetaProperties, OpenError};
 
 use crate::config::NodeConfig;
 use crate::recipe::Recipe;
@@ -20,44 +18,16 @@ const META_PROPERTIES: &str = "meta.properties";
 /// of a node differ.
 const OWN_ID: &str = "gracchus-directory-id";
 
-/// A log directory that was opened: locked, and known to be of this node.
-#[derive(Clone, Debug)]
-pub struct OpenedDir {
-    /// The directory.
-    pub log_dir: Arc<LogDir>,
-    /// `directory.id` in its `meta.properties`.
-    pub directory_id: Uuid,
-    /// How it was left.
-    pub last_shutdown: LastShutdown,
-    /// The last lives of this broker while the directory was there.
-    pub lives: DirLives,
-}
-
-impl OpenedDir {
-    /// Puts its id where Apache Kafka looks for it, unless it is there.
-    pub fn publish_id(&self) -> Result<(), StorageDirsError> {
-        let Some(meta) = self
-            .log_dir
-            .meta_properties()?
-            .filter(|it| it.directory_id.is_none())
-        else {
-            return Ok(());
-        };
-        let (path, directory_id) = (self.log_dir.path(), Some(self.directory_id));
-        let written = self
-            .log_dir
-            .write_meta_properties(&MetaProperties { directory_id, ..meta });
-        let removed = written.and_then(|()| self.log_dir.disk().remove_file_if_there(&path.join(OWN_ID)));
-        removed.map(drop).map_err(StorageDirsError::at(path))
-    }
-
-    /// Whether everything that ever counted in a life of this broker may still be here: the directory was there in that
-    /// life, and no Apache Kafka has lost power with it, which writes no such note.
-    fn was_in(&self, life: &Broker) -> bool {
-        let is_clean = self.last_shutdown.shutdown == Shutdown::Clean;
-        let was_closed = is_clean && self.last_shutdown.broker_epoch == Some(life.epoch);
-        was_closed || self.lives.know(life.epoch, life.incarnation_id)
-    }
+/// Puts the id of a directory where Apache Kafka looks for it, unless it is there.
+pub fn publish_id(dir: &OpenedDir) -> Result<(), StorageDirsError> {
+    let log_dir = &dir.log_dir;
+    let Some(meta) = log_dir.meta_properties()?.filter(|it| it.directory_id.is_none()) else {
+        return Ok(());
+    };
+    let (path, directory_id) = (log_dir.path(), Some(dir.directory_id));
+    let written = log_dir.write_meta_properties(&MetaProperties { directory_id, ..meta });
+    let removed = written.and_then(|()| log_dir.disk().remove_file_if_there(&path.join(OWN_ID)));
+    removed.map(drop).map_err(StorageDirsError::at(path))
 }
 
 /// What to do about a directory that cannot be used.
@@ -94,40 +64,13 @@ impl OpenedDirs {
         nameless.cloned().collect()
     }
 
-    /// What this broker may say it has kept since its last registration: nothing unless every directory that it had is
-    /// there, and has been in that life. `counted_early` are the replicas that counted for what was not durable.
-    pub fn kept(&self, config: &NodeConfig, image: &Image, counted_early: Vec<(Uuid, i32)>) -> Kept {
-        let has = |id: &Uuid| self.log_dirs.iter().any(|dir| dir.directory_id == *id);
-        let registered = image.cluster.broker(config.node_id).filter(|broker| {
-            broker.log_dirs.iter().all(has) && self.log_dirs.iter().all(|dir| dir.was_in(broker))
-        });
-        let Some(registered) = registered else {
-            return Kept::default();
-        };
-        let is_clean = |dir: &OpenedDir| dir.last_shutdown.shutdown == Shutdown::Clean;
-        Kept {
-            since: Some(registered.epoch),
-            doubtful: match self.log_dirs.iter().all(is_clean) {
-                true => Vec::new(),
-                false => {
-                    let by_setting = doubtful_after_crash(config, image);
-                    by_setting.into_iter().chain(counted_early).collect()
-                }
-            },
-        }
-    }
-
-    /// Notes the process that is about to register, durably. Ends it before it can note its registration, these directories
-    /// were there all the same, and may be the only ones that have some records.
+    /// Calls [`OpenedDir::note_incarnation`] for each log directory.
     pub fn note_incarnation(
         &self,
         incarnation_id: Uuid,
         registered: Option<&Broker>,
     ) -> Result<(), StorageDirsError> {
-        self.in_each(|dir| {
-            let known = registered.filter(|life| dir.was_in(life)).map(|life| life.epoch);
-            dir.log_dir.note_lives(known, Some(incarnation_id))
-        })
+        self.in_each(|dir| dir.note_incarnation(incarnation_id, registered))
     }
 
     /// Notes a registration, durably: before anything can count in the life that it names.
@@ -329,7 +272,7 @@ fn open_known(
         last_shutdown,
     };
     if meta.directory_id.is_none() && paths(config).len() == 1 {
-        opened.publish_id()?;
+        publish_id(&opened)?;
     }
     Ok(opened)
 }
@@ -447,42 +390,12 @@ pub fn random_uuid() -> Result<Uuid, getrandom::Error> {
     }
 }
 
-/// What a broker says of what it had before this start.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Kept {
-    /// The registration since which all logs but the doubtful ones have everything that ever counted.
-    pub since: Option<BrokerEpoch>,
-    /// Logs that may lack something.
-    pub doubtful: Vec<(Uuid, i32)>,
-}
-
-/// The logs of this node that may lack something after an end that was not in order: all that counted was on stable
-/// storage, but for topics that are acknowledged from the page cache.
-pub(crate) fn doubtful_after_crash(config: &NodeConfig, image: &Image) -> Vec<(Uuid, i32)> {
-    let id = config.node_id;
-    let of_cluster = image.configs.of(ConfigKind::BROKER, "").get("log.durability");
-    let is_durable = |topic: &str| {
-        let set = image.configs.topic(topic).get("durability").or(of_cluster);
-        set.map_or(config.logs.durability == Durability::Fsync, |value| {
-            &**value == "fsync"
-        })
-    };
-    let in_doubt = image.topics.iter().filter(|topic| !is_durable(&topic.name));
-    in_doubt
-        .flat_map(|topic| {
-            let held = topic
-                .partitions
-                .iter()
-                .filter(|(_, partition)| partition.replicas.contains(&id));
-            held.map(|(index, _)| (topic.id, *index)).collect::<Vec<_>>()
-        })
-        .collect()
-}
-
 #[cfg(test)]
 mod tests {
     use broker_runtime::clock::now_ms;
     use metadata::Delta;
+    use metadata::Image;
+    use node::kept::Kept;
     use storage::SimDisk;
 
     use super::*;
@@ -512,9 +425,16 @@ mod tests {
         drop(dirs);
         let kept = || {
             let dirs = open_log_dirs(&disk, &config).unwrap();
-            images
-                .each_ref()
-                .map(|image| dirs.kept(&config, image, Vec::new()).since)
+            images.each_ref().map(|image| {
+                Kept::of(
+                    &dirs.log_dirs,
+                    image,
+                    config.node_id,
+                    config.logs.durability,
+                    Vec::new(),
+                )
+                .since
+            })
         };
         assert_eq!(kept(), [Some(BrokerEpoch(5)), None, None]);
         let dirs = open_log_dirs(&disk, &config).unwrap();

@@ -11,7 +11,7 @@
 use std::process::ExitCode;
 use std::time::Instant;
 
-use sim::{Options, Place, Plant, Report, Violation, cluster, run};
+use sim::{Options, Place, Plant, Report, Violation, cluster};
 
 /// A fifth of a seed's time is spent in the allocator of the system.
 #[global_allocator]
@@ -21,7 +21,7 @@ const HELP: &str = "gracchus-sim [OPTIONS]
 
   --seeds N          how many (default 1000)
   --from N           the first (default 0)
-  --steps N          what happens in one, with a node alone
+  --steps N          for how long things fail on one node, in steps of 25 ms
   --cluster NODES    several nodes
   --seconds N        for how long things fail in a cluster
   --plant FAULT      with a fault that has to be found
@@ -30,6 +30,9 @@ const HELP: &str = "gracchus-sim [OPTIONS]
 
 /// Seeds within which each fault has to be found, unless the arguments say.
 const SEEDS_FOR_A_PLANT: u64 = 30_000;
+
+/// So many seeds of a cluster have to reach every interesting state.
+const SEEDS_FOR_COVERAGE: u64 = 2_000;
 
 struct Arguments {
     seeds: Option<u64>,
@@ -44,7 +47,13 @@ struct Arguments {
 impl Arguments {
     fn run(&self, seed: u64) -> Result<Report, Violation> {
         match self.cluster {
-            None => run(seed, self.options),
+            None => cluster::run(
+                seed,
+                cluster::Options {
+                    is_told: self.seeds == Some(1),
+                    ..self.options.into()
+                },
+            ),
             Some(nodes) => cluster::run(seed, self.of_cluster(nodes)),
         }
     }
@@ -170,11 +179,20 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         ),
         None => String::new(),
     };
+    println!("states reached: {}", sum.coverage);
     println!(
         "{seeds} seeds from {from}: {} records acknowledged, {} power cuts, {} kills, {} stops{of_cluster}",
         sum.acknowledged, sum.power_cuts, sum.kills, sum.stops
     );
+    let unreached = sum.coverage.unreached();
     match arguments.options.planted {
+        None if seeds >= SEEDS_FOR_COVERAGE && arguments.cluster > Some(2) && !unreached.is_empty() => {
+            println!(
+                "{seeds} seeds from {from} never reached: {}",
+                unreached.join(", ")
+            );
+            ExitCode::FAILURE
+        }
         None => ExitCode::SUCCESS,
         Some(plant) => {
             println!("the planted fault {plant:?} was not found");

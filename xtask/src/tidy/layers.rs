@@ -11,11 +11,15 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("model", &[]),
     ("wire-derive", &[]),
     ("wire", &["model", "wire-derive"]),
-    ("storage", &["model", "wire"]),
-    ("replication", &["model", "wire", "storage", "metadata"]),
+    ("planted", &[]),
+    ("storage", &["model", "wire", "planted"]),
+    (
+        "replication",
+        &["model", "wire", "storage", "metadata", "planted"],
+    ),
     ("metadata", &["model", "wire"]),
-    ("controller", &["model", "wire", "metadata"]),
-    ("quorum", &["model", "wire", "storage", "metadata"]),
+    ("controller", &["model", "wire", "metadata", "planted"]),
+    ("quorum", &["model", "wire", "storage", "metadata", "planted"]),
     (
         "quorum-controller",
         &["model", "storage", "metadata", "controller", "quorum"],
@@ -25,8 +29,23 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("balancer", &["model"]),
     ("security", &[]),
     (
+        "node",
+        &[
+            "model",
+            "wire",
+            "storage",
+            "replication",
+            "metadata",
+            "controller",
+            "coordinator",
+            "planted",
+        ],
+    ),
+    (
         "sim",
         &[
+            "node",
+            "planted",
             "model",
             "wire",
             "storage",
@@ -48,6 +67,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker-config",
         &[
+            "node",
             "text",
             "model",
             "balancer",
@@ -71,6 +91,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker-cluster",
         &[
+            "node",
             "model",
             "security",
             "wire",
@@ -85,6 +106,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker-replicas",
         &[
+            "node",
             "model",
             "wire",
             "storage",
@@ -99,6 +121,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker-coordinators",
         &[
+            "node",
             "model",
             "wire",
             "storage",
@@ -111,6 +134,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker-api",
         &[
+            "node",
             "text",
             "model",
             "security",
@@ -130,6 +154,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker",
         &[
+            "node",
             "model",
             "balancer",
             "security",

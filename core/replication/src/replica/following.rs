@@ -5,6 +5,7 @@
 
 use bytes::Bytes;
 use model::{BrokerId, LeaderEpoch, Offset};
+use planted::Plant;
 use storage::{AppendError, Appended, EpochEnd};
 use wire::records::{Entry, batches, entries};
 
@@ -129,13 +130,17 @@ impl<P, F: Clone> Replica<P, F> {
             return Err(FollowRefused::Overtaken);
         }
         let following = asked.0.leader_epoch;
-        if let Some(found) = highest_epoch(records).filter(|found| *found > following) {
+        if let Some(found) = highest_epoch(records).filter(|found| *found > following)
+            && !Plant::AcceptLaterEpoch.is_planted()
+        {
             return Err(FollowRefused::LaterEpoch { found, following });
         }
         if self.cannot_be_compared(asked.0, records, marks) {
             return Err(FollowRefused::Uncompared(marks.log_start_offset));
         }
-        if self.may_have_missed_deletions(asked.0.leader, records, marks, now_ms) {
+        if self.may_have_missed_deletions(asked.0.leader, records, marks, now_ms)
+            && !Plant::MissDeletions.is_planted()
+        {
             return Err(FollowRefused::CompactedPast(marks.log_start_offset));
         }
         let appended = match records.is_empty() {

@@ -6,6 +6,7 @@
 //! then proposes its current ISR in another order, which counts as a change.
 
 use model::{BrokerId, ErrorCode, Offset};
+use planted::Plant;
 
 use super::super::waits::Woken;
 use super::leading::{InSyncProposal, LogEnds, Order, Proposed};
@@ -134,6 +135,10 @@ impl<P, F: Clone> Replica<P, F> {
                 }
             }
             ProposalAnswer::Made { .. } | ProposalAnswer::Overtaken => return AskAgain::No,
+            ProposalAnswer::Refused if Plant::RefusalIsFinal.is_planted() => {
+                leading.forget_proposal();
+                leading.is_paused = true;
+            }
             ProposalAnswer::Refused => {
                 proposed.reordering.get_or_insert(Order::LeaderLast);
                 proposed.is_to_repeat = true;

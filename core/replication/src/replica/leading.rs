@@ -5,6 +5,7 @@
 //! anew with each epoch (KIP-101, KIP-903).
 
 use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
+use planted::Plant;
 
 use super::lag::LagMarks;
 
@@ -298,7 +299,9 @@ impl Leading {
             false => {
                 // Below the minimum the high watermark stands still while `acks=1` goes on (KAFKA-19996).
                 follower.may_join(ends.high_watermark, self.epoch_start)
-                    && (self.in_sync >= self.needed || follower.keeps_up(ends.log_end_offset))
+                    && (self.in_sync >= self.needed
+                        || follower.keeps_up(ends.log_end_offset)
+                        || Plant::JoinBelowMinimum.is_planted())
             }
         }
     }

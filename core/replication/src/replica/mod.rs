@@ -16,6 +16,7 @@ mod upkeep;
 mod watermark;
 
 use model::{BrokerId, LeaderEpoch, Offset};
+use planted::Plant;
 use storage::Log;
 
 pub use append::{Accepted, Acks};
@@ -120,7 +121,7 @@ impl<P, F: Clone> Replica<P, F> {
                     return self.breached(Breach::EpochAgain { epoch, found }, woken);
                 }
                 self.log.begin_epoch(leadership.leader_epoch);
-                let start = match self.log.config().planted.joins_before_epoch {
+                let start = match Plant::JoinBeforeEpoch.is_planted() {
                     true => self.log.log_start_offset(),
                     false => self.log.log_end_offset(),
                 };

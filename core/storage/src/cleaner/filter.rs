@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use model::{LeaderEpoch, Offset};
+use planted::Plant;
 use wire::records::{Batch, Compression, RecordError, Rewrite, StoredRecord};
 
 use super::latest::LatestOffsets;
@@ -54,7 +55,7 @@ impl Filter {
         config: &LogConfig,
     ) -> Result<Fate, RecordError> {
         let header = batch.header();
-        let position = match header.leader_epoch > self.epoch {
+        let position = match header.leader_epoch > self.epoch && !Plant::CompactEpochStart.is_planted() {
             true => Position::EpochStart,
             false => position,
         };

@@ -301,8 +301,12 @@ impl Log {
                 header.leader_epoch,
             );
             if let Some(produced) = produced(&batch, header.base_offset, header.max_timestamp) {
-                self.producers
-                    .judge(&mut plan.pending, &produced, Judge::Log, self.dedupe_window())?;
+                self.producers.judge(
+                    &mut plan.pending,
+                    &produced,
+                    Judge::Log,
+                    crate::producers::dedupe_window(),
+                )?;
             }
             next = after(header.base_offset, &batch)?;
         }
@@ -348,7 +352,7 @@ impl Log {
             return Ok(Some(known));
         }
         self.producers
-            .judge(&mut plan.pending, batch, judge, self.dedupe_window())?;
+            .judge(&mut plan.pending, batch, judge, crate::producers::dedupe_window())?;
         Ok(None)
     }
 

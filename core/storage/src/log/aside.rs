@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 
 use model::{LeaderEpoch, Offset};
+use planted::Plant;
 
 use super::Log;
 use super::resume::PointTaken;
@@ -141,7 +142,7 @@ impl Log {
     /// What is not written yet, if anything is.
     pub(super) fn aside(&self) -> Option<Arc<Aside>> {
         let (epochs, snapshots) = self.durability.not_written()?;
-        let epochs = epochs && !self.config.planted.epochs_are_late;
+        let epochs = epochs && !Plant::EpochsLate.is_planted();
         Some(Arc::new(Aside {
             disk: Arc::clone(&self.place.disk),
             dir: Arc::clone(&self.dir),

@@ -1,6 +1,5 @@
 //! What a log is told about its partition: the typed part of a topic's configuration that governs storage.
 
-use crate::producers::DEDUPE_WINDOW;
 use crate::segment::IndexLimits;
 use wire::records::{Compression, DecompressionLimit, TimestampType};
 
@@ -53,8 +52,6 @@ pub struct LogConfig {
     pub producer_id_expiration_ms: i64,
     /// A segment gets a resume point from this size on, and another when it has grown by as much; no key sets it.
     pub resume_bytes: u64,
-    /// Faults that the simulator must find; no key sets them.
-    pub planted: PlantedBugs,
 }
 
 impl Default for LogConfig {
@@ -88,7 +85,6 @@ impl Default for LogConfig {
             decompression_limit: DecompressionLimit::default(),
             producer_id_expiration_ms: DAY_MS,
             resume_bytes: 256 << 10,
-            planted: PlantedBugs::default(),
         }
     }
 }
@@ -126,27 +122,4 @@ pub enum CompressedCheck {
     /// Header and checksum: for producers that are trusted. What else needs the records (a compacted topic, another
     /// codec) still reads them.
     Header,
-}
-
-/// Faults switched on by name, to see that the simulator finds them. A feature of its own for them built the house once
-/// more in each run of the gate.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct PlantedBugs {
-    /// Recovery takes a batch for sound without its checksum.
-    pub recovery_skips_checksums: bool,
-    /// Of each producer four batches are remembered instead of five.
-    pub dedupe_window_of_four: bool,
-    /// A sync writes no leader epochs.
-    pub epochs_are_late: bool,
-    /// The file of the leader epochs stays as it was when the log is cut.
-    pub epochs_stay: bool,
-    /// A leader lets followers join who lack what was there when its epoch began.
-    pub joins_before_epoch: bool,
-}
-
-impl PlantedBugs {
-    /// How many batches of each producer are remembered.
-    pub(crate) fn dedupe_window(self) -> usize {
-        DEDUPE_WINDOW - usize::from(self.dedupe_window_of_four)
-    }
 }

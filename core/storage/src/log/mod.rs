@@ -47,7 +47,7 @@ pub use append::{Appended, JudgedBatches, Origin};
 use cleaned::Gate;
 pub use cleaned::LogToClean;
 pub(crate) use cleaned::{Exchange, Replaced};
-pub use config::{CleanupPolicy, CompressedCheck, LogConfig, PlantedBugs};
+pub use config::{CleanupPolicy, CompressedCheck, LogConfig};
 pub use copy::{COUNTED_EARLY, CopyStep, LogCopy, LogToCopy, MoveError, WholeCopy};
 pub use cut::{AnnouncedCut, CutTicket};
 use durability::Durability;
@@ -255,10 +255,6 @@ impl Log {
     fn active(&self) -> Arc<Segment> {
         let last = self.view.segments.last();
         Arc::clone(last.expect("a log always has its active segment"))
-    }
-
-    fn dedupe_window(&self) -> usize {
-        self.config.planted.dedupe_window()
     }
 
     /// Removes what a failed append, roll or cut may have left behind (rule 112).

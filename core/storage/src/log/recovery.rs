@@ -10,6 +10,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use model::{LeaderEpoch, Offset, Uuid};
+use planted::Plant;
 
 use super::cleaned::Gate;
 use super::durability::Durability;
@@ -89,7 +90,7 @@ impl Opening {
             dir: Arc::clone(&self.dir),
             segments: segments.to_vec(),
             taken: Vec::new(),
-            window: self.config.planted.dedupe_window(),
+            window: crate::producers::dedupe_window(),
             now_ms: self.now_ms,
             expiration_ms: self.config.producer_id_expiration_ms,
         }
@@ -474,7 +475,7 @@ impl Opening {
             interval: self.config.index_interval_bytes,
             limits: self.config.index_limits(),
             now_ms: self.now_ms,
-            checksums: match self.config.planted.recovery_skips_checksums {
+            checksums: match Plant::NoChecksums.is_planted() {
                 true => Checksums::Skipped,
                 false => Checksums::Verified,
             },

@@ -93,7 +93,7 @@ impl LogToClean {
             dir: Arc::clone(&self.dir),
             segments: self.segments().to_vec(),
             taken: Vec::new(),
-            window: self.config.planted.dedupe_window(),
+            window: crate::producers::dedupe_window(),
             // No producer expires.
             now_ms: 0,
             expiration_ms: i64::MAX,

@@ -7,6 +7,7 @@ use std::io;
 use std::sync::Arc;
 
 use model::Offset;
+use planted::Plant;
 
 use super::recovery::remove_segments;
 use super::replay::{Rebuild, Replay, drop_snapshots_above};
@@ -160,7 +161,7 @@ impl Log {
         if epochs.truncate_end(self.view.log_end_offset) {
             // Nobody writes those that are gone over these.
             self.durability.truncated(self.view.log_end_offset);
-            if !self.config.planted.epochs_stay {
+            if !Plant::KeepEpochs.is_planted() {
                 epochs.store(&*self.place.disk)?;
             }
             self.view.epochs = Arc::new(epochs);
@@ -183,7 +184,7 @@ impl Log {
             dir: Arc::clone(&self.dir),
             segments: self.view.segments.to_vec(),
             taken: self.durability.snapshots(),
-            window: self.dedupe_window(),
+            window: crate::producers::dedupe_window(),
             now_ms,
             expiration_ms: self.config.producer_id_expiration_ms,
         };

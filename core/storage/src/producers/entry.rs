@@ -8,6 +8,11 @@ use crate::error::AppendError;
 /// How many batches of a producer are remembered; clients have at most five in flight.
 pub(crate) const DEDUPE_WINDOW: usize = 5;
 
+/// [`DEDUPE_WINDOW`], unless the simulator has planted a smaller one.
+pub(crate) fn dedupe_window() -> usize {
+    DEDUPE_WINDOW - usize::from(planted::Plant::WindowOfFour.is_planted())
+}
+
 /// How many batches of earlier leaders are remembered beside those: the last five of two leaders. Java's producer has five
 /// in flight to each broker, and goes on at a new leader for as long as the old one owes its answers.
 const INHERITED_MAX: usize = 2 * DEDUPE_WINDOW;

@@ -13,7 +13,7 @@ use wire::records::{Batch, BatchHeader, ControlRecordType, DecompressionLimit, E
 
 use crate::error::AppendError;
 pub use entry::ProducedBatch;
-pub(crate) use entry::{BatchKind, DEDUPE_WINDOW, EndedTransaction, Judge, ProducerBatch, ProducerEntry};
+pub(crate) use entry::{BatchKind, EndedTransaction, Judge, ProducerBatch, ProducerEntry, dedupe_window};
 pub(crate) use snapshot::encode_snapshot;
 pub use snapshot::{ProducerSnapshotEntry, SnapshotError, decode_snapshot};
 

@@ -50,7 +50,7 @@ fn append(producers: &mut Producers, batch: ProducerBatch) -> Result<Vec<Aborted
     };
     let mut pending = Pending::default();
     producers
-        .judge(&mut pending, &batch, judge, DEDUPE_WINDOW)
+        .judge(&mut pending, &batch, judge, dedupe_window())
         .map_err(|error| error.code())?;
     Ok(producers.commit(pending, 1000))
 }
@@ -184,7 +184,7 @@ fn rule_24_an_older_epoch_is_fenced_by_a_leader_and_taken_from_a_log() {
         append(&mut producers, data(4, 1, 1, 1)),
         Err(ErrorCode::InvalidProducerEpoch)
     );
-    producers.replay(&data(4, 1, 1, 1), DEDUPE_WINDOW, 0);
+    producers.replay(&data(4, 1, 1, 1), dedupe_window(), 0);
     assert_eq!(producers.active()[0].producer_epoch, ProducerEpoch(4));
 }
 
@@ -343,7 +343,7 @@ fn too_many_producers_cost_those_their_place_that_were_silent_the_longest() {
         };
         let mut pending = Pending::default();
         producers
-            .judge(&mut pending, &batch, Judge::Client, DEDUPE_WINDOW)
+            .judge(&mut pending, &batch, Judge::Client, dedupe_window())
             .unwrap();
         producers.commit(pending, now_ms);
         (producers.entries.len(), producers.known())

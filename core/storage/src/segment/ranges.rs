@@ -13,6 +13,7 @@ use std::os::fd::BorrowedFd;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Weak};
 
+use planted::Plant;
 use wire::FileSource;
 
 use super::{Handle, Segment};
@@ -66,7 +67,8 @@ impl FileSource for RangeSource {
     fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
         let read = self.file.read_exact_at(buffer, position);
         // After the read, so that a truncation during it is seen.
-        if position.saturating_add(buffer.len() as u64) > self.truncated_at.load(Ordering::SeqCst) {
+        let end = position.saturating_add(buffer.len() as u64);
+        if end > self.truncated_at.load(Ordering::SeqCst) && !Plant::AcceptLaterEpoch.is_planted() {
             let what = "the log was truncated after these records were read";
             return Err(io::Error::new(io::ErrorKind::UnexpectedEof, what));
         }

@@ -1,5 +1,6 @@
 //! The parts of a node behind its listeners, and the order in which they stop. Kafka: `BrokerServer.shutdown`.
 
+use broker_config::storage_dirs::publish_id;
 use std::sync::Arc;
 
 use broker_api::dispatch::Node;
@@ -75,7 +76,7 @@ impl Parts {
         self.controller.stop();
         // Apache Kafka may be next, and would draw others than those that are registered.
         if matches!(logs, Logs::Close) && self.node.metadata.image().features.has_directory_ids() {
-            for error in self.nameless.iter().filter_map(|dir| dir.publish_id().err()) {
+            for error in self.nameless.iter().filter_map(|dir| publish_id(dir).err()) {
                 tracing::warn!("cannot write directory.id to meta.properties: {error}");
             }
         }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use broker_config::storage_dirs::Kept;
 use broker_config::{Endpoint, NodeConfig};
 use metadata::image::{LevelRange, REPLICATION, SupportedFeatures, runs, written_features};
 use model::{BrokerEpoch, BrokerId, Uuid};
+use node::kept::Kept;
 use quorum::{Voter, VoterEndpoint};
 use wire::messages::assign_replicas_to_dirs::{
     AssignReplicasToDirsRequest, AssignReplicasToDirsRequestDirectoryData,
@@ -24,7 +24,6 @@ pub fn broker(
     incarnation_id: Uuid,
     kept: &Kept,
 ) -> BrokerRegistrationRequest {
-    let since = kept.since.map_or(-1, |epoch| epoch.0);
     let mut features = features(config);
     // Others read from it that this broker tells how much of a log is durable.
     features.insert(Arc::from(REPLICATION), LevelRange { min: 0, max: 1 });
@@ -36,9 +35,8 @@ pub fn broker(
         features: written_features(&features),
         rack: config.rack.as_deref().map(Into::into),
         log_dirs,
-        // Who does not know our fields must draw the careful conclusion from Kafka's.
-        previous_broker_epoch: if kept.doubtful.is_empty() { since } else { -1 },
-        kept_broker_epoch: since,
+        previous_broker_epoch: kept.previous_broker_epoch().map_or(-1, |epoch| epoch.0),
+        kept_broker_epoch: kept.since.map_or(-1, |epoch| epoch.0),
         doubtful: doubtful(&kept.doubtful),
         ..BrokerRegistrationRequest::default()
     }

@@ -1,7 +1,7 @@
 //! A topic's settings, typed for those who act on them.
 
 use model::config::{Value, broker_key, topic_key};
-use storage::{CleanupPolicy, CompressedCheck, LogConfig, PlantedBugs};
+use storage::{CleanupPolicy, CompressedCheck, LogConfig};
 use wire::records::{Codec, Compression, DecompressionLimit, TimestampType};
 
 use super::layers::Layers;
@@ -101,7 +101,6 @@ fn log_config(reader: &Reader<'_, '_>) -> LogConfig {
         decompression_limit: DecompressionLimit::of_records(reader.number("max.decompressed.message.bytes")),
         producer_id_expiration_ms: reader.of_broker("producer.id.expiration.ms"),
         resume_bytes: LogConfig::default().resume_bytes,
-        planted: PlantedBugs::default(),
     }
 }
 

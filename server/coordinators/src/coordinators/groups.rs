@@ -12,7 +12,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::all::{Coordinators, FindLog};
 use super::kind::OfGroups;
-use super::state_log::StateLog;
+use super::state_log::{PartitionLog, StateLog};
 
 /// Who finds no room asks again and again.
 static REFUSALS: LogLimit = LogLimit::new();
@@ -89,7 +89,7 @@ fn log_event(step: &GroupEvent) {
 pub(super) fn find_log(replicas: Arc<Replicas>, topic: &'static str) -> FindLog {
     Box::new(move |partition| {
         let log = replicas.partition(topic, partition)?;
-        Some(log as Arc<dyn StateLog>)
+        Some(Arc::new(PartitionLog(log)) as Arc<dyn StateLog>)
     })
 }
 

@@ -1,4 +1,4 @@
-//! One shard behind a lock, with its partition's log.
+//! The lock and the threads around one [`shard::Shard`], which has the rules. Kafka: `CoordinatorRuntime`.
 //!
 //! What is decided under the lock is appended without it, in the order of the decisions: a disk that makes writers wait
 //! holds up those who write, and no heartbeat. Commits are taken in by whoever is there: the thread that hears of them,
@@ -8,33 +8,31 @@
 //! A host serves once. What fails, be it the log or a decision that panics, is closed, and another host takes its place
 //! with what the log says; see `groups.rs`.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering, fence};
+use std::time::Instant;
 
 use broker_runtime::log_limit::LogLimit;
 use coordinator::{Machine as _, Now, Write, WriteError};
 use model::{LeaderEpoch, Offset, Uuid};
+use node::shard::{self, LoadError, NotServing};
 use parking_lot::Mutex;
 
 use super::all::Unavailable;
 use super::clock::Clock;
 use super::held::{Held, StateLock};
 use super::kind::{Config, Kind, Outcome, Record, Shard, Waiter};
-use super::loading::{LoadError, load};
 use super::state_log::{Fate, StateLog};
 use super::upkeep::Alarm;
 
 /// What fails is tried again, by clients and by timers.
 static FAILED_WRITES: LogLimit = LogLimit::new();
 
-/// A log that could not be read, or a shard that failed, is loaded again after this; twice that after each load that
-/// fails too.
-const RETRY_MS: i64 = 250;
-/// The wait is doubled so many times at most: to 64 seconds.
-const RETRY_DOUBLINGS: u32 = 8;
+/// So many skipped records of a load are logged.
+const SKIPPED_LOGGED_MAX: usize = 10;
 
 pub(super) type Answers<K> = Vec<(Waiter<<K as Kind>::Answer>, <K as Kind>::Answer)>;
 
@@ -53,8 +51,6 @@ pub(super) struct Host<K: Kind> {
     committed: AtomicBool,
     /// The partition cannot be written any more.
     lost: AtomicBool,
-    /// Loads that failed in a row before this one.
-    failures: u32,
     node: Arc<NodeParts<K>>,
 }
 
@@ -110,26 +106,13 @@ impl Drop for Share {
     }
 }
 
-pub(super) enum State<K: Kind> {
-    Loading,
-    /// The shard knows the log up to this offset. Nothing is told or done by it until all of that is committed: the next
-    /// leader may lack the rest, and decide otherwise (rule 126).
-    Replayed(Box<Shard<K>>, Offset),
-    Active(Box<Active<K>>),
-    /// Led elsewhere, or stopped.
-    Closed,
-    /// Its log could not be read or written, or a decision panicked: another takes its place.
-    Failed {
-        retry_ms: i64,
-        failures: u32,
-    },
-}
+pub(super) type State<K> = shard::Shard<Shard<K>, Waiter<<K as Kind>::Answer>, Serving>;
+/// Its writes are no more than the threads that decide: each stays until they are appended.
+type Active<K> = shard::Active<Shard<K>, Waiter<<K as Kind>::Answer>, Serving>;
 
-pub(super) struct Active<K: Kind> {
-    shard: Shard<K>,
-    /// Decided, and not appended yet. No longer than there are threads that decide: each stays until it is empty.
-    writes: VecDeque<Write<Record<K>>>,
-    /// Some of them were decided by a thread that must not append: they are the upkeep's to append.
+/// What a host keeps while its shard is active.
+pub(super) struct Serving {
+    /// A thread that must not append has decided writes, which the upkeep thread appends.
     has_left: bool,
     share: Share,
     offsets_share: Share,
@@ -147,12 +130,11 @@ impl<K: Kind> Host<K> {
             partition,
             leader_epoch,
             log,
-            state: StateLock::new(State::Loading),
+            state: StateLock::new(State::<K>::new(failures)),
             appending: Mutex::default(),
             high_watermark: AtomicI64::new(0),
             committed: AtomicBool::new(false),
             lost: AtomicBool::new(false),
-            failures,
             node,
         }
     }
@@ -168,12 +150,12 @@ impl<K: Kind> Host<K> {
         let end = {
             let mut held = self.hold();
             let (state, answers) = held.parts();
-            if !matches!(*state, State::Loading) {
+            if !state.is_loading() {
                 return; // Led elsewhere by now.
             }
             match loaded.unwrap_or(Err(LoadError::Panicked)) {
                 Ok((shard, end)) => {
-                    *state = State::Replayed(Box::new(shard), end);
+                    state.replayed(shard, end);
                     end
                 }
                 Err(error) => return answers.extend(self.fail(state, &error)),
@@ -194,9 +176,19 @@ impl<K: Kind> Host<K> {
 
     fn replay(&self, config: &Config<K>) -> Result<(Shard<K>, Offset), LoadError> {
         let mut shard = Shard::<K>::new(config.clone(), self.leader_epoch.0);
-        let loaded = load::<K>(&*self.log, &mut shard)?;
-        tracing::debug!("loaded {}-{}: {loaded:?}", K::TOPIC, self.partition);
-        Ok((shard, Offset(loaded.end)))
+        let (start, mut skipped) = (Instant::now(), 0);
+        let loaded = shard::load(&*self.log, &mut shard, |(offset, error)| {
+            skipped += 1;
+            if skipped <= SKIPPED_LOGGED_MAX {
+                tracing::warn!("skipped the record at offset {offset} of {}: {error}", K::TOPIC);
+            }
+        })?;
+        let (partition, elapsed) = (self.partition, start.elapsed());
+        tracing::debug!(
+            "loaded {}-{partition} in {elapsed:?}: {loaded:?}, {skipped} skipped",
+            K::TOPIC
+        );
+        Ok((shard, loaded.end))
     }
 
     /// Begins to serve, if what was replayed is committed by now.
@@ -204,24 +196,18 @@ impl<K: Kind> Host<K> {
         {
             let mut held = self.hold();
             let (state, answers) = held.parts();
-            if matches!(*state, State::Replayed(..)) && self.lost.load(Ordering::Acquire) {
+            if state.is_replayed() && self.lost.load(Ordering::Acquire) {
                 return answers.extend(self.lose(state));
             }
             let high_watermark = Offset(self.high_watermark.load(Ordering::Acquire));
-            let shard = match std::mem::replace(state, State::Loading) {
-                State::Replayed(shard, end) if end <= high_watermark => *shard,
-                other => {
-                    *state = other;
-                    return;
-                }
-            };
-            *state = State::Active(Box::new(Active {
-                shard,
-                writes: VecDeque::new(),
+            let serving = || Serving {
                 has_left: false,
                 share: Share::of(&self.node.held_bytes),
                 offsets_share: Share::of(&self.node.offset_bytes),
-            }));
+            };
+            if !state.activate(high_watermark, serving) {
+                return;
+            }
             let _ = self.act(state, answers, |shard, now| shard.activate(now));
             let missed = self.node.missed.lock().remove(&self.partition);
             for (topic, id) in missed.unwrap_or_default() {
@@ -278,21 +264,20 @@ impl<K: Kind> Host<K> {
     ) -> Result<R, Unavailable> {
         let mut held = self.hold();
         let (state, answers) = held.parts();
-        self.guard(state, answers, |active, now| act(&mut active.shard, now))
+        self.guard(state, answers, |active, now| act(&mut active.machine, now))
     }
 
     /// Lets time pass, and appends what others left.
     pub(super) fn tick(self: &Arc<Self>) {
         self.begin();
         let ticked = self.decide(|shard, now| shard.tick(now));
-        let has_left = match &*self.hold() {
-            State::Active(active) => active.has_left,
-            State::Failed { retry_ms, .. } if ticked.is_err() => {
-                // A shard that does not serve has no other deadline.
-                self.node.alarm.at(Some(*retry_ms));
-                false
-            }
-            _ => false,
+        let has_left = {
+            let state = self.hold();
+            // A shard that does not serve has no other deadline.
+            self.node
+                .alarm
+                .at(state.retry().filter(|_| ticked.is_err()).map(|(at_ms, _)| at_ms));
+            state.serving().is_some_and(|active| active.host.has_left)
         };
         if has_left {
             self.append_decided();
@@ -302,29 +287,21 @@ impl<K: Kind> Host<K> {
     /// How much was decided that nobody has begun to append.
     #[cfg(test)]
     pub(super) fn unwritten(&self) -> usize {
-        match &*self.hold() {
-            State::Active(active) => active.writes.len(),
-            _ => 0,
-        }
+        self.hold().serving().map_or(0, |active| active.writes.len())
     }
 
     /// Gives up: everybody who waits is told that this is not the coordinator. When it returns, nothing more of this
     /// host gets into the log.
     pub(super) fn close(&self) {
-        let closed = std::mem::replace(&mut *self.hold(), State::Closed);
-        give(closed.resign());
+        let closed = self.hold().close();
+        give(resign::<K>(closed));
         drop(self.appending.lock());
     }
 
     /// Whether another host is to take the place of this one: at once, or by now. Then, how many loads have failed.
     pub(super) fn has_failed(&self, when: Retry) -> Option<u32> {
-        match *self.hold() {
-            State::Failed { retry_ms, failures } => {
-                let due = when == Retry::AtOnce || retry_ms <= self.node.clock.now().steady_ms;
-                due.then_some(failures)
-            }
-            _ => None,
-        }
+        let (retry_ms, failures) = self.hold().retry()?;
+        (when == Retry::AtOnce || retry_ms <= self.node.clock.now().steady_ms).then_some(failures)
     }
 
     /// Lets the shard decide. Tells whether that gave something to append: what others decided, they append.
@@ -335,17 +312,19 @@ impl<K: Kind> Host<K> {
         act: impl FnOnce(&mut Shard<K>, Now) -> Outcome<K>,
     ) -> Result<Wrote, Unavailable> {
         self.guard(state, answers, |active, now| {
-            active.shard.others_hold(active.share.others());
-            active.shard.others_offsets_take(active.offsets_share.others());
-            let step = act(&mut active.shard, now);
-            active.offsets_share.set(active.shard.offset_bytes());
-            active.share.set(active.shard.held_bytes());
+            active.machine.others_hold(active.host.share.others());
+            active
+                .machine
+                .others_offsets_take(active.host.offsets_share.others());
+            let step = act(&mut active.machine, now);
+            active.host.offsets_share.set(active.machine.offset_bytes());
+            active.host.share.set(active.machine.held_bytes());
             let wrote = match step.writes.is_empty() {
                 true => Wrote::Nothing,
                 false => Wrote::Something,
             };
             active.writes.extend(step.writes);
-            self.node.alarm.at(active.shard.next_deadline());
+            self.node.alarm.at(active.machine.next_deadline());
             for event in step.events {
                 (self.node.happened)(event);
             }
@@ -364,7 +343,10 @@ impl<K: Kind> Host<K> {
         answers: &mut Answers<K>,
         act: impl FnOnce(&mut Active<K>, Now) -> R,
     ) -> Result<R, Unavailable> {
-        let active = state.active()?;
+        let active = state.active().map_err(|why| match why {
+            NotServing::Loading => Unavailable::Loading,
+            NotServing::Gone => Unavailable::NotHere,
+        })?;
         let now = self.node.clock.now();
         catch_unwind(AssertUnwindSafe(|| act(active, now))).map_err(|_| {
             answers.extend(self.fail(state, &"panic while processing a request"));
@@ -393,17 +375,12 @@ impl<K: Kind> Host<K> {
         answers
     }
 
-    /// Serves nobody until it is loaded anew; in how many milliseconds that is tried.
+    /// Stops serving until the shard is loaded again. Returns the responses for waiting requests, and the pause.
     fn pause(&self, state: &mut State<K>) -> (Answers<K>, i64) {
-        let failures = match state {
-            State::Loading | State::Replayed(..) => self.failures.saturating_add(1),
-            _ => 0,
-        };
-        let wait_ms = RETRY_MS << failures.min(RETRY_DOUBLINGS);
-        let retry_ms = self.node.clock.now().steady_ms.saturating_add(wait_ms);
-        self.node.alarm.at(Some(retry_ms));
-        let before = std::mem::replace(state, State::Failed { retry_ms, failures });
-        (before.resign(), wait_ms)
+        let now_ms = self.node.clock.now().steady_ms;
+        let (machine, wait_ms) = state.fail(now_ms);
+        self.node.alarm.at(Some(now_ms.saturating_add(wait_ms)));
+        (resign::<K>(machine), wait_ms)
     }
 
     /// Appends what was decided, in order, with the shard free for others meanwhile.
@@ -416,12 +393,13 @@ impl<K: Kind> Host<K> {
                 let (state, answers) = held.parts();
                 if let Some((write, result)) = appended.take() {
                     // What is not active any more has answered already.
-                    let _ = self.act(state, answers, |shard, now| match result {
-                        Ok(Offset(first_offset)) => shard.appended(now, write, first_offset),
-                        Err(error) => shard.append_failed(now, write, error),
-                    });
+                    let _ = self.act(state, answers, |it, now| shard::appended(it, now, write, result));
                 }
-                state.active().ok().and_then(Active::next_write)
+                state.active().ok().and_then(|active| {
+                    let write = active.next_write();
+                    active.host.has_left &= write.is_some();
+                    write
+                })
             };
             let Some(write) = write else { return };
             let result = self.append(&write);
@@ -474,7 +452,7 @@ impl<K: Kind> Host<K> {
                 return;
             };
             self.committed.store(false, Ordering::Release);
-            if !matches!(*state, State::Active(_)) {
+            if state.serving().is_none() {
                 return;
             }
             let mut answers = Answers::<K>::new();
@@ -486,10 +464,10 @@ impl<K: Kind> Host<K> {
                     shard.committed(now, high_watermark)
                 });
                 if committed == Ok(Wrote::Something)
-                    && let State::Active(active) = &mut *state
+                    && let Ok(active) = state.active()
                 {
                     // This may be a syncer's thread: the upkeep appends, unless somebody does so now.
-                    active.has_left = true;
+                    active.host.has_left = true;
                     self.node.alarm.at(Some(self.node.clock.now().steady_ms));
                 }
             }
@@ -515,33 +493,10 @@ enum Wrote {
     Something,
 }
 
-impl<K: Kind> Active<K> {
-    fn next_write(&mut self) -> Option<Write<Record<K>>> {
-        let write =
-            std::iter::from_fn(|| self.writes.pop_front()).find(|write| !self.shard.is_withdrawn(write));
-        self.has_left &= write.is_some();
-        write
-    }
-}
-
-impl<K: Kind> State<K> {
-    fn active(&mut self) -> Result<&mut Active<K>, Unavailable> {
-        match self {
-            State::Active(active) => Ok(active),
-            State::Loading | State::Replayed(..) => Err(Unavailable::Loading),
-            State::Closed | State::Failed { .. } => Err(Unavailable::NotHere),
-        }
-    }
-
-    /// What those who wait are told. A shard that panics once more lets go of them: their connections end.
-    fn resign(self) -> Answers<K> {
-        match self {
-            State::Active(mut active) => {
-                catch_unwind(AssertUnwindSafe(|| active.shard.resign())).unwrap_or_default()
-            }
-            _ => Answers::<K>::new(),
-        }
-    }
+/// The responses for the requests that wait in a shard. If it panics again, their connections are closed instead.
+fn resign<K: Kind>(shard: Option<Shard<K>>) -> Answers<K> {
+    let resigned = shard.and_then(|mut shard| catch_unwind(AssertUnwindSafe(|| shard.resign())).ok());
+    resigned.unwrap_or_default()
 }
 
 impl<K: Kind> fmt::Debug for Host<K> {

@@ -7,8 +7,9 @@ use broker_replicas::HostedPartition;
 use bytes::Bytes;
 use coordinator::WriteError;
 use model::Offset;
-use replication::{AppendRefused, LeaderRefusal, ProduceOutcome};
-use storage::{AppendError, Origin};
+use node::shard::{ShardLog, write_error};
+use replication::ProduceOutcome;
+use storage::Origin;
 
 /// What becomes of an append, told once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +21,7 @@ pub(super) enum Fate {
 }
 
 /// The log. Implemented by the hosted partition; a test has one of its own.
-pub(super) trait StateLog: Send + Sync {
+pub(super) trait StateLog: ShardLog + Send + Sync {
     /// Appends one batch. `then` is called when its fate is known: at once on this thread, or on another.
     fn append(
         self: Arc<Self>,
@@ -34,18 +35,12 @@ pub(super) trait StateLog: Send + Sync {
 
     /// Everything below is committed.
     fn high_watermark(&self) -> Offset;
-
-    /// The first offset, and the one after the last.
-    fn bounds(&self) -> io::Result<(Offset, Offset)>;
-
-    /// Whole batches from an offset on, about `max_bytes` of them. May wait for the disk.
-    fn read(&self, from: Offset, max_bytes: usize) -> io::Result<Bytes>;
-
-    /// Has the segment that holds an offset checked and repaired.
-    fn suspect(&self, offset: Offset);
 }
 
-impl StateLog for HostedPartition {
+/// The log of a hosted partition.
+pub(super) struct PartitionLog(pub(super) Arc<HostedPartition>);
+
+impl StateLog for PartitionLog {
     fn append(
         self: Arc<Self>,
         batch: &Bytes,
@@ -53,34 +48,40 @@ impl StateLog for HostedPartition {
         then: Box<dyn FnOnce(Fate) + Send>,
     ) -> Result<Offset, WriteError> {
         let on_commit = move |outcome| then(fate(outcome));
-        let accepted = self.append_internal(batch, Origin::Coordinator, wall_ms, on_commit);
+        let accepted = self
+            .0
+            .append_internal(batch, Origin::Coordinator, wall_ms, on_commit);
         accepted
             .map(|accepted| accepted.appended.first_offset)
             .map_err(|refused| write_error(&refused))
     }
 
     fn await_commit(&self, end: Offset, then: Box<dyn FnOnce(Fate) + Send>) {
-        self.when_committed(end, move |outcome| then(fate(outcome)));
+        self.0.when_committed(end, move |outcome| then(fate(outcome)));
     }
 
     fn high_watermark(&self) -> Offset {
-        HostedPartition::high_watermark(self).unwrap_or(Offset::ZERO)
+        self.0.high_watermark().unwrap_or(Offset::ZERO)
     }
+}
 
+impl ShardLog for PartitionLog {
     fn bounds(&self) -> io::Result<(Offset, Offset)> {
-        HostedPartition::bounds(self)
+        self.0
+            .bounds()
             .ok_or_else(|| io::Error::other("the partition is no longer on this broker"))
     }
 
     fn read(&self, from: Offset, max_bytes: usize) -> io::Result<Bytes> {
-        self.read_log(from, max_bytes)
+        self.0
+            .read_log(from, max_bytes)
             .map_err(io::Error::other)?
             .records
             .to_bytes()
     }
 
     fn suspect(&self, offset: Offset) {
-        self.suspect_offset(offset);
+        self.0.suspect_offset(offset);
     }
 }
 
@@ -88,20 +89,5 @@ fn fate(outcome: ProduceOutcome) -> Fate {
     match outcome {
         ProduceOutcome::Replicated => Fate::Committed,
         ProduceOutcome::NotLeader | ProduceOutcome::Offline => Fate::Lost,
-    }
-}
-
-/// What a refused append is to the groups.
-fn write_error(refused: &AppendRefused) -> WriteError {
-    match refused {
-        AppendRefused::Leader(LeaderRefusal::Offline) => WriteError::Storage,
-        AppendRefused::Leader(_) => WriteError::NotLeader,
-        AppendRefused::NotEnoughReplicas { .. } => WriteError::NotEnoughReplicas,
-        AppendRefused::Log(AppendError::TooLarge { .. } | AppendError::LargerThanSegment { .. }) => {
-            WriteError::TooLarge
-        }
-        AppendRefused::Log(AppendError::ProducerFenced { .. }) => WriteError::ProducerFenced,
-        AppendRefused::Log(AppendError::CoordinatorFenced { .. }) => WriteError::CoordinatorFenced,
-        AppendRefused::Log(_) => WriteError::Storage,
     }
 }

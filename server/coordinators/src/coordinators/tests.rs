@@ -110,7 +110,9 @@ impl StateLog for MemoryLog {
     fn high_watermark(&self) -> Offset {
         Offset(self.state.lock().high_watermark)
     }
+}
 
+impl node::shard::ShardLog for MemoryLog {
     fn suspect(&self, _: Offset) {
         let mut state = self.state.lock();
         state.batches = state.sound.clone();

@@ -8,14 +8,14 @@ use std::sync::{Arc, Weak};
 
 use broker_runtime::clock::steady_ms;
 use model::Offset;
+use node::follower::matching_parts;
 use replication::Allowance;
 use wire::messages::fetch::FetchResponse;
 
-use super::answer::sound_parts;
 use super::assignment::FetcherId;
 use super::inbox::Change;
 use super::thread::{FetcherThread, Link};
-use super::{Followers, PartitionKey, request};
+use super::{Followers, PartitionKey};
 use crate::replicas::{HostedPartition, sync_aside};
 
 /// So many partitions are copied at a time: a round costs the leader a look at each, and moves end one after the other.
@@ -81,7 +81,7 @@ impl CatchingUp {
 impl FetcherThread {
     /// Fetches until it is stopped.
     pub(super) async fn catch_up_on(&self, mut lane: CatchingUp) {
-        let (mut link, mut failures) = (Link::default(), 0);
+        let mut link = Link::default();
         loop {
             self.take_turns(&mut lane);
             if self.inbox.is_stopped() {
@@ -99,32 +99,27 @@ impl FetcherThread {
                 }
             };
             let leader = self.inbox.leader();
-            let round = self.begin_round(&leader);
-            let mut request = request::fetch(self.follower(), &round, leader.counts, self.settings());
+            let mut request = self.begin_round(&leader);
             request.max_wait_ms = request.max_wait_ms.min(lane.patience_ms());
             request.max_bytes = request.max_bytes.min(portion.unwrap_or(i32::MAX));
-            let asked = self.ask(
-                &mut link,
-                &leader,
-                &request,
-                &mut failures,
-                std::future::pending(),
-            );
+            let asked = self.ask(&mut link, &leader, &request, std::future::pending());
             let Some(response) = asked.await else {
                 continue;
             };
             let brought = self.brought(&response);
             let written = brought.iter().filter(|it| it.bytes > 0);
-            let out_of_range = sync_aside(written.map(|it| &it.partition), || self.take_answer(response));
+            let out_of_range = sync_aside(written.map(|it| &it.partition), || {
+                self.apply_response(&leader, response)
+            });
             self.take_stock(&mut lane, &brought);
-            self.come_all_into_range(out_of_range, &mut link, &leader).await;
+            self.resolve_out_of_range(out_of_range, &mut link, &leader).await;
         }
     }
 
     /// Takes what has come and gone, and has those fetched whose turn it is.
     fn take_turns(&self, lane: &mut CatchingUp) {
-        let (mut fetcher, mut partitions) = (self.fetcher.borrow_mut(), self.partitions.borrow_mut());
-        let now_ms = steady_ms();
+        let (mut rounds, mut partitions) = (self.rounds.borrow_mut(), self.partitions.borrow_mut());
+        let (fetcher, now_ms) = (&mut rounds.session, steady_ms());
         for change in self.inbox.take_changes() {
             lane.stirred_ms = now_ms;
             match change {
@@ -161,7 +156,7 @@ impl FetcherThread {
 
     /// What an answer has for the partitions that are copied.
     fn brought(&self, response: &FetchResponse) -> Vec<Brought> {
-        let brought = sound_parts(response).filter_map(|(key, it)| {
+        let brought = matching_parts(response).filter_map(|(key, it)| {
             let (partition, said) = self.asked(&key)?;
             let bytes = it.records.as_ref().map_or(0, wire::Records::len);
             Some(Brought {

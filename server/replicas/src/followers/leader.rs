@@ -1,16 +1,8 @@
 //! Whom a fetcher asks: where it is, and how it counts.
 
-use metadata::image::{Broker, REPLICATION};
+use metadata::image::Broker;
 use model::BrokerEpoch;
-
-/// How a leader counts what a follower has.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Counts {
-    /// By what the follower says is durable: ours.
-    DurableEnd,
-    /// By where the follower asks from: Apache Kafka's.
-    FetchOffset,
-}
+use node::follower::Counts;
 
 /// See the module.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,17 +22,10 @@ impl Leader {
             true => format!("[{}]", endpoint.host),
             false => endpoint.host.to_string(),
         };
-        let is_ours = broker
-            .features
-            .get(REPLICATION)
-            .is_some_and(|levels| levels.max >= 1);
         Some(Leader {
             address: format!("{host}:{}", endpoint.port),
             epoch: broker.epoch,
-            counts: match is_ours {
-                true => Counts::DurableEnd,
-                false => Counts::FetchOffset,
-            },
+            counts: Counts::of(broker),
         })
     }
 }

@@ -4,12 +4,10 @@
 //! parked at the leader most of the time. What a round says, and what an answer means to a log, is `replication`'s; logs are
 //! reached through `replicas` only.
 
-mod answer;
 mod assignment;
 mod catching_up;
 mod inbox;
 mod leader;
-mod request;
 mod thread;
 
 #[cfg(any(test, feature = "testing"))]

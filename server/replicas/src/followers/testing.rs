@@ -3,11 +3,12 @@
 use std::sync::Arc;
 
 use model::BrokerId;
+use node::follower::{Applied, apply};
 use replication::FollowerPosition;
 use wire::messages::fetch::PartitionData;
 
 use super::Followers;
-use crate::replicas::{HostedPartition, Truncations};
+use crate::replicas::{FollowedPartition, HostedPartition, Truncations};
 
 /// Ends the fetcher of a leader, after calling `meanwhile` until that fetcher has taken its changes.
 pub fn end_fetcher(followers: &Followers, leader: BrokerId, meanwhile: impl Fn()) {
@@ -26,6 +27,18 @@ pub fn end_fetcher(followers: &Followers, leader: BrokerId, meanwhile: impl Fn()
 }
 
 /// Applies a leader's response to a fetch that was sent from `position`.
-pub fn apply_response(partition: &Arc<HostedPartition>, position: &FollowerPosition, data: PartitionData) {
-    super::answer::judge(partition, position, data, &mut Truncations::default());
+pub fn apply_response(
+    partition: &Arc<HostedPartition>,
+    position: &FollowerPosition,
+    data: PartitionData,
+) -> Applied {
+    let truncations = &mut Truncations::default();
+    apply(
+        &mut FollowedPartition {
+            partition,
+            truncations,
+        },
+        position,
+        data,
+    )
 }

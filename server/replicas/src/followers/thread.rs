@@ -1,31 +1,30 @@
-//! The thread of one fetcher: one task fetches, another tells the leader of finished syncs.
+//! The thread of one fetcher: it sends the requests of [`FetchRounds`], which has the rules. Kafka: `ReplicaFetcherThread`.
 //!
-//! Both run on this thread alone, so that what they share needs no lock. Appending goes to the page cache, as on the network
-//! thread of a produce; a cut waits for the disk, and everything that is fetched here with it.
+//! One task fetches, and another reports finished syncs. Both run on this thread, so they share state without a lock. An append
+//! goes to the page cache; a truncation waits for the disk, and so do this fetcher's other partitions.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_config::ReplicationConfig;
 use broker_config::secured::Way;
 use broker_runtime::clock::steady_ms;
-use model::BrokerId;
-use replication::{FetchRound, Fetcher};
+use model::{BrokerId, Offset};
+use node::follower::{
+    Applied, FetchRounds, FetchSettings, FollowedLogs, Follower, FollowerLog, OUTDATED_GRACE_MS,
+};
+use replication::FollowerPosition;
 use transport::{OpenOptions, RequestConnection, RequestError};
 use wire::Request;
 use wire::messages::fetch::{FetchRequest, FetchResponse};
+use wire::messages::list_offsets::ListOffsetsRequest;
 
+use super::PartitionKey;
 use super::catching_up::CatchingUp;
 use super::inbox::{Change, Inbox};
-use super::leader::{Counts, Leader};
-use super::request::{self, Follower};
-use super::{PartitionKey, answer};
-use crate::replicas::{HostedPartition, Replicas, sync_now};
-
-/// For how long the answer to a round that lacks a partition is still waited for: a busy leader is about to give it.
-const GRACE: Duration = Duration::from_millis(10);
+use super::leader::Leader;
+use crate::replicas::{FollowedPartition, HostedPartition, Replicas, Truncations, sync_now};
 
 /// See the module.
 pub(super) struct FetcherThread {
@@ -33,7 +32,8 @@ pub(super) struct FetcherThread {
     node_id: BrokerId,
     way: Way,
     pub(super) inbox: Arc<Inbox>,
-    pub(super) fetcher: RefCell<Fetcher<PartitionKey>>,
+    settings: FetchSettings,
+    pub(super) rounds: RefCell<FetchRounds>,
     pub(super) partitions: RefCell<BTreeMap<PartitionKey, Arc<HostedPartition>>>,
 }
 
@@ -52,12 +52,20 @@ impl FetcherThread {
         way: Way,
         inbox: Arc<Inbox>,
     ) -> FetcherThread {
+        let config = &replicas.config().replication;
         FetcherThread {
+            settings: FetchSettings {
+                max_wait_ms: config.fetch_wait_max_ms,
+                min_bytes: config.fetch_min_bytes,
+                partition_max_bytes: config.fetch_max_bytes,
+                response_max_bytes: config.fetch_response_max_bytes,
+                backoff_ms: config.fetch_backoff_ms,
+            },
             replicas,
             node_id,
             way,
             inbox,
-            fetcher: RefCell::default(),
+            rounds: RefCell::default(),
             partitions: RefCell::default(),
         }
     }
@@ -74,19 +82,22 @@ impl FetcherThread {
         }
     }
 
-    pub(super) fn settings(&self) -> &ReplicationConfig {
-        &self.replicas.config().replication
-    }
-
-    pub(super) fn follower(&self) -> Follower {
+    fn follower(&self) -> Follower {
         Follower {
             id: self.node_id,
             epoch: self.replicas.broker_epoch(),
         }
     }
 
+    fn logs(&self) -> Logs<'_> {
+        Logs {
+            thread: self,
+            truncations: Truncations::default(),
+        }
+    }
+
     async fn fetch_on(&self) {
-        let (mut link, mut failures, mut was_answered) = (Link::default(), 0, false);
+        let mut link = Link::default();
         loop {
             self.take_changes();
             if self.inbox.is_stopped() {
@@ -96,95 +107,122 @@ impl FetcherThread {
                 continue;
             }
             let leader = self.inbox.leader();
-            let round = self.begin_round(&leader);
-            let mut request = request::fetch(self.follower(), &round, leader.counts, self.settings());
-            // After a round that was lost the next does not wait, and so is not given up: however often partitions come,
-            // records do too.
-            let longest_ms = if was_answered { self.longest_wait_ms() } else { 0 };
-            request.max_wait_ms = request.max_wait_ms.min(longest_ms);
+            let mut request = self.begin_round(&leader);
+            let longest_ms = self.rounds.borrow().max_wait_ms(steady_ms());
+            request.max_wait_ms =
+                (request.max_wait_ms.min(longest_ms)).min(self.replicas.throttles().longest_wait_ms());
             let outdated = self.outdated(request.max_wait_ms);
-            let answer = self
-                .ask(&mut link, &leader, &request, &mut failures, outdated)
-                .await;
-            was_answered = answer.is_some();
-            if let Some(response) = answer {
-                let out_of_range = self.take_answer(response);
-                self.come_all_into_range(out_of_range, &mut link, &leader).await;
+            if let Some(response) = self.ask(&mut link, &leader, &request, outdated).await {
+                let out_of_range = self.apply_response(&leader, response);
+                self.resolve_out_of_range(out_of_range, &mut link, &leader).await;
             }
         }
     }
 
-    /// How long a round may wait at the leader: what was put off is asked for when it is due.
-    fn longest_wait_ms(&self) -> i32 {
-        let due_ms = self.fetcher.borrow().next_due_ms().unwrap_or(i64::MAX);
-        let left_ms = i32::try_from(due_ms.saturating_sub(steady_ms()).max(0)).unwrap_or(i32::MAX);
-        left_ms.min(self.replicas.throttles().longest_wait_ms())
+    pub(super) fn begin_round(&self, leader: &Leader) -> FetchRequest {
+        let mut rounds = self.rounds.borrow_mut();
+        rounds.begin(self.follower(), leader.counts, &self.settings, &mut self.logs())
     }
 
-    /// Ready when a round that may wait so long is to be given up: it lacks a partition, whose producers would wait with it.
+    /// Completes when a fetch that may wait so long is to be abandoned.
     async fn outdated(&self, max_wait_ms: i32) {
         if max_wait_ms == 0 {
             return std::future::pending().await;
         }
-        let is_lacking = |(key, partition): &(PartitionKey, Arc<HostedPartition>)| {
-            let said = self.fetcher.borrow().said(key).map(|said| said.following);
-            partition
-                .follower_position()
-                .is_some_and(|now| Some(now.following) != said)
+        let outdates = |(key, partition): &(PartitionKey, Arc<HostedPartition>)| {
+            self.rounds
+                .borrow()
+                .is_outdated_by(*key, partition.follower_position())
         };
         let mut seen = 0;
-        while !self.inbox.added(&mut seen).iter().any(is_lacking) {
+        while !self.inbox.added(&mut seen).iter().any(outdates) {
             self.inbox.news().await;
         }
-        tokio::time::sleep(GRACE).await;
+        tokio::time::sleep(Duration::from_millis(OUTDATED_GRACE_MS.unsigned_abs())).await;
     }
 
-    /// Whether there is nothing to fetch; it has waited for something then.
-    pub(super) async fn idles(&self) -> bool {
-        if self.fetcher.borrow_mut().has_work(steady_ms()) {
-            return false;
-        }
-        let due_ms = self.fetcher.borrow().next_due_ms();
-        self.wait(due_ms.map(|due_ms| due_ms.saturating_sub(steady_ms())))
-            .await;
-        true
-    }
-
-    /// The answer to a round. Without one the session is lost; after a failure it has paused, the longer the more there were.
-    /// Once it is `outdated` the round is given up, and its connection with it: nothing else ends a wait at any leader.
+    /// Sends a fetch, and backs off if it fails. An `outdated` one is abandoned with its connection: nothing else ends the wait
+    /// at every kind of leader.
     pub(super) async fn ask(
         &self,
         link: &mut Link,
         leader: &Leader,
         request: &FetchRequest,
-        failures: &mut u32,
         outdated: impl Future<Output = ()>,
     ) -> Option<FetchResponse> {
-        let answer = tokio::select! {
+        let response = tokio::select! {
             biased;
-            answer = self.call(link, leader, request) => answer,
+            response = self.call(link, leader, request) => response,
             () = outdated => None,
         };
-        let failure = match answer {
-            Some(Ok(response)) => {
-                *failures = 0;
-                return Some(response);
+        match response {
+            Some(Ok(response)) => return Some(response),
+            Some(Err(error)) => {
+                *link = Link::default();
+                let (failures, backoff_ms) = self.rounds.borrow_mut().failed(&self.settings);
+                self.tell_of_failure(leader, &error, failures);
+                self.wait(Some(backoff_ms)).await;
             }
-            Some(Err(error)) => Some(error),
-            None => None,
-        };
-        self.fetcher.borrow_mut().lost_session();
-        if let Some(error) = failure {
-            *link = Link::default();
-            self.tell_of_failure(leader, &error, *failures);
-            self.wait(Some(self.backoff_ms(*failures))).await;
-            *failures = failures.saturating_add(1);
+            None => self.rounds.borrow_mut().abandoned(),
         }
         None
     }
 
-    /// Tells the leader of finished syncs, one request at a time; what gathers meanwhile goes into the next. A leader that
-    /// counts by the fetch offset is told nothing: it would not understand.
+    /// Returns the partitions that are out of range.
+    pub(super) fn apply_response(&self, leader: &Leader, response: FetchResponse) -> Vec<PartitionKey> {
+        let mut rounds = self.rounds.borrow_mut();
+        let applied = rounds.apply_response(response, &self.settings, &mut self.logs(), steady_ms());
+        applied.unwrap_or_else(|code| {
+            tracing::debug!(
+                "leader at {} rejected the fetch session: {}",
+                leader.address,
+                code.name()
+            );
+            Vec::new()
+        })
+    }
+
+    pub(super) async fn resolve_out_of_range(
+        &self,
+        keys: Vec<PartitionKey>,
+        link: &mut Link,
+        leader: &Leader,
+    ) {
+        let mut logs = self.logs();
+        for key in keys {
+            let Some((partition, sent)) = self.asked(&key) else {
+                continue;
+            };
+            let [start, end] = self
+                .follower()
+                .list_bounds(partition.topic_partition(), sent.following.leader_epoch);
+            let bounds = match self.list_offset(link, leader, &start).await {
+                Some(start) => Some(start).zip(self.list_offset(link, leader, &end).await),
+                None => None,
+            };
+            let mut rounds = self.rounds.borrow_mut();
+            rounds.resolve_out_of_range(key, bounds, &self.settings, &mut logs, steady_ms());
+        }
+    }
+
+    async fn list_offset(
+        &self,
+        link: &mut Link,
+        leader: &Leader,
+        request: &ListOffsetsRequest,
+    ) -> Option<Offset> {
+        let response = self.call(link, leader, request).await?.ok()?;
+        let found = response.topics.first()?.partitions.first()?;
+        (found.error_code == 0 && found.offset >= 0).then_some(Offset(found.offset))
+    }
+
+    /// A partition, and the position of its last fetch.
+    pub(super) fn asked(&self, key: &PartitionKey) -> Option<(Arc<HostedPartition>, FollowerPosition)> {
+        let partition = self.partitions.borrow().get(key)?.clone();
+        Some((partition, *self.rounds.borrow().session.said(key)?))
+    }
+
+    /// Reports finished syncs, one request at a time.
     async fn report_on(&self) {
         let mut link = Link::default();
         loop {
@@ -192,78 +230,48 @@ impl FetcherThread {
             if self.inbox.is_stopped() {
                 return;
             }
-            let leader = self.inbox.leader();
-            let durable = self.not_told(self.inbox.take_durable());
-            if durable.is_empty() || leader.counts == Counts::FetchOffset {
-                continue;
-            }
-            let request = request::report(self.follower(), &durable);
-            let answer = self.call(&mut link, &leader, &request).await.and_then(Result::ok);
-            if answer.is_none() {
+            let (leader, synced) = (self.inbox.leader(), self.inbox.take_durable());
+            let begun =
+                (self.rounds.borrow()).begin_report(self.follower(), leader.counts, synced, &self.logs());
+            let Some((report, request)) = begun else { continue };
+            let response = self.call(&mut link, &leader, &request).await.and_then(Result::ok);
+            if response.is_none() {
                 link = Link::default();
             }
-            let counted = answer.map(|answer| answer::counted(&answer)).unwrap_or_default();
-            let mut fetcher = self.fetcher.borrow_mut();
-            for (key, position) in &durable {
-                match counted.contains(key) {
-                    true => fetcher.said_durable(key, position),
-                    // The next fetch says it.
-                    false => fetcher.changed(key),
-                }
-            }
+            self.rounds.borrow_mut().end_report(&report, response.as_ref());
         }
     }
 
-    /// Those of which the leader does not know yet how much is durable.
-    fn not_told(
-        &self,
-        keys: impl IntoIterator<Item = PartitionKey>,
-    ) -> Vec<(PartitionKey, replication::FollowerPosition)> {
-        let (fetcher, partitions) = (self.fetcher.borrow(), self.partitions.borrow());
-        let news = keys.into_iter().filter_map(|key| {
-            let position = partitions.get(&key)?.follower_position()?;
-            let said = fetcher
-                .said(&key)
-                .filter(|said| said.following == position.following)?;
-            (position.counted_end > said.counted_end).then_some((key, position))
-        });
-        news.collect()
+    /// Whether there is nothing to fetch; it has waited for something then.
+    pub(super) async fn idles(&self) -> bool {
+        if self.rounds.borrow_mut().session.has_work(steady_ms()) {
+            return false;
+        }
+        let due_ms = self.rounds.borrow().session.next_due_ms();
+        self.wait(due_ms.map(|due_ms| due_ms.saturating_sub(steady_ms())))
+            .await;
+        true
     }
 
     fn take_changes(&self) {
-        let (mut fetcher, mut partitions) = (self.fetcher.borrow_mut(), self.partitions.borrow_mut());
+        let (mut rounds, mut partitions) = (self.rounds.borrow_mut(), self.partitions.borrow_mut());
         for change in self.inbox.take_changes() {
             match change {
                 Change::Add(key, partition) => {
-                    fetcher.add(key);
+                    rounds.session.add(key);
                     partitions.insert(key, partition);
                 }
                 Change::Remove(key) => {
-                    fetcher.remove(&key);
+                    rounds.session.remove(&key);
                     partitions.remove(&key);
                 }
             }
         }
     }
 
-    /// Where the logs stand that have changed.
-    pub(super) fn begin_round(&self, leader: &Leader) -> FetchRound<PartitionKey> {
-        let partitions = self.partitions.borrow();
-        if leader.counts == Counts::FetchOffset {
-            // It takes the offset asked from for what is kept here: one sync a round.
-            let behind = partitions.values().filter(|partition| {
-                let position = partition.follower_position();
-                position.is_some_and(|position| position.counted_end < position.log_end_offset)
-            });
-            sync_now(&behind.cloned().collect::<Vec<_>>());
-        }
-        let mut fetcher = self.fetcher.borrow_mut();
-        fetcher.begin_round(|key| partitions.get(key)?.follower_position())
-    }
-
     /// Asks the leader; `None` where the answer has become of no use. A machine that is gone closes no connection, and may lead
     /// again long before a socket's time is up.
-    pub(super) async fn call<R: Request>(
+    async fn call<R: Request>(
         &self,
         link: &mut Link,
         leader: &Leader,
@@ -290,7 +298,8 @@ impl FetcherThread {
         leader: &Leader,
         request: &R,
     ) -> Result<R::Response, RequestError> {
-        let timeout = Duration::from_millis(u64::try_from(self.settings().socket_timeout_ms).unwrap_or(0));
+        let timeout_ms = self.replicas.config().replication.socket_timeout_ms;
+        let timeout = Duration::from_millis(u64::try_from(timeout_ms).unwrap_or(0));
         let open = link
             .open
             .take()
@@ -310,11 +319,6 @@ impl FetcherThread {
         let answer = connection.call(request, timeout).await;
         link.open = Some((address, connection));
         answer
-    }
-
-    fn backoff_ms(&self, failures: u32) -> i64 {
-        let wait_ms = 20i64.saturating_mul(1 << failures.min(30));
-        wait_ms.min(self.settings().fetch_backoff_ms)
     }
 
     /// Once, and again when it goes on: brokers that stop are no news.
@@ -337,5 +341,43 @@ impl FetcherThread {
                 let _ = tokio::time::timeout(wait, self.inbox.news()).await;
             }
         }
+    }
+}
+
+/// The partitions of a fetcher, and the truncations to log.
+struct Logs<'a> {
+    thread: &'a FetcherThread,
+    truncations: Truncations,
+}
+
+impl FollowedLogs for Logs<'_> {
+    fn position(&self, key: PartitionKey) -> Option<FollowerPosition> {
+        self.thread.partitions.borrow().get(&key)?.follower_position()
+    }
+
+    fn with_log(
+        &mut self,
+        key: PartitionKey,
+        act: impl FnOnce(&mut dyn FollowerLog) -> Applied,
+    ) -> Option<Applied> {
+        let partitions = self.thread.partitions.borrow();
+        let (partition, truncations) = (partitions.get(&key)?, &mut self.truncations);
+        Some(act(&mut FollowedPartition {
+            partition,
+            truncations,
+        }))
+    }
+
+    fn sync_all(&mut self) {
+        let partitions = self.thread.partitions.borrow();
+        let behind = partitions.values().filter(|partition| {
+            let position = partition.follower_position();
+            position.is_some_and(|position| position.counted_end < position.log_end_offset)
+        });
+        sync_now(&behind.cloned().collect::<Vec<_>>());
+    }
+
+    fn checkpoint_log_starts(&mut self) {
+        self.thread.replicas.note_log_starts();
     }
 }

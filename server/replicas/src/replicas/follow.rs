@@ -3,8 +3,11 @@
 use std::sync::Arc;
 
 use broker_runtime::clock::now_ms;
+use broker_runtime::log_limit::LogLimit;
 use bytes::Bytes;
-use model::{BrokerId, Offset, TopicPartition, Uuid, is_internal};
+use model::{BrokerId, ErrorCode, Offset, TopicPartition, Uuid, is_internal};
+use node::follower::{FollowerLog, Problem};
+use node::truncation::Truncation;
 use replication::{CutLoss, CutRefused, FollowRefused, FollowerPosition, Following, LeadersMarks};
 use storage::{AppendError, EpochEnd, ReadError};
 
@@ -16,15 +19,6 @@ use super::waiting::{Wakes, wake};
 /// Called when more of a followed partition is durable. Must neither wait nor ask for the partition.
 pub(crate) type OnDurable = Arc<dyn Fn() + Send + Sync>;
 
-/// What is to become of a log that its leader's does not go on.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Cut {
-    /// Everything from an offset on goes.
-    At(Offset),
-    /// Everything goes, and the log begins anew there.
-    RestartAt(Offset),
-}
-
 /// Logs the truncations of one fetch round: a line each for the first few, and a summary of the rest on drop.
 /// A loss of committed records always gets its own line.
 #[derive(Default)]
@@ -34,15 +28,21 @@ pub(crate) struct Truncations {
 }
 
 impl Truncations {
-    fn log(&mut self, name: &TopicPartition, asked: (Following, Offset), cut: Cut, loss: Option<CutLoss>) {
+    fn log(
+        &mut self,
+        name: &TopicPartition,
+        asked: (Following, Offset),
+        cut: Truncation,
+        loss: Option<CutLoss>,
+    ) {
         let (Following { leader, leader_epoch }, from) = asked;
         self.leader = leader;
-        let (Cut::At(to) | Cut::RestartAt(to)) = cut;
+        let (Truncation::To(to) | Truncation::RestartAt(to)) = cut;
         let what = match cut {
             // Only an empty leader epoch was removed.
-            Cut::At(to) if to >= from && loss.is_none() => return,
-            Cut::At(to) => format!("truncated from offset {from} to {to}"),
-            Cut::RestartAt(to) => {
+            Truncation::To(to) if to >= from && loss.is_none() => return,
+            Truncation::To(to) => format!("truncated from offset {from} to {to}"),
+            Truncation::RestartAt(to) => {
                 format!("truncated fully (log end offset {from}) and restarted at offset {to}")
             }
         };
@@ -110,70 +110,92 @@ impl HostedPartition {
     pub fn follower_position(&self) -> Option<FollowerPosition> {
         self.with(|replica, _| replica.follower_position()).flatten()
     }
+}
 
-    /// Whether what a leader sends has to wait for room. What a full directory has left is for coordinators, the metadata
-    /// and deletions (rule 110).
-    pub(crate) fn lacks_room(&self) -> bool {
-        self.dir().is_full() && !is_internal(&self.topic_partition().topic)
-    }
+/// A leader that denies a fetch denies every partition, at every retry.
+static DENIALS: LogLimit = LogLimit::new();
 
-    /// Appends what the leader sent in answer to a fetch from `asked_from`.
-    pub(crate) fn append_fetched(
-        self: &Arc<Self>,
+/// A partition while a fetch response is applied to it.
+pub(crate) struct FollowedPartition<'a> {
+    pub(crate) partition: &'a Arc<HostedPartition>,
+    pub(crate) truncations: &'a mut Truncations,
+}
+
+impl FollowerLog for FollowedPartition<'_> {
+    fn append(
+        &mut self,
         asked: (Following, Offset),
         records: &Bytes,
         marks: LeadersMarks,
     ) -> Result<(), FollowRefused> {
-        let appended =
-            self.with_files(|replica, woken| replica.append_fetched(asked, records, marks, now_ms(), woken));
+        let partition = self.partition;
+        let appended = partition
+            .with_files(|replica, woken| replica.append_fetched(asked, records, marks, now_ms(), woken));
         let appended = appended.unwrap_or(Err(FollowRefused::Overtaken));
         match &appended {
-            Ok(Some(appended)) => self.fetched(appended),
+            Ok(Some(appended)) => partition.fetched(appended),
             Err(FollowRefused::Log(AppendError::Disk(error))) => {
-                self.dir().write_failed(self.topic_partition(), error);
+                partition.dir().write_failed(partition.topic_partition(), error);
             }
             _ => {}
         }
         appended.map(drop)
     }
 
-    /// Cuts the log where the leader's has gone another way (rule 69). Waits for the disk.
-    pub(crate) fn cut_diverging(
-        &self,
-        asked: (Following, Offset),
-        leaders: EpochEnd,
-        truncations: &mut Truncations,
-    ) -> Result<(), CutRefused> {
-        let offset = self.with(|replica, _| replica.diverges_at(leaders));
-        self.cut(asked, Cut::At(offset.ok_or(CutRefused::Offline)?), truncations)
+    fn diverges_at(&self, leaders: EpochEnd) -> Option<Offset> {
+        self.partition.with(|replica, _| replica.diverges_at(leaders))
     }
 
-    /// Cuts the log if it is as it was when its leader was asked, and says so loudly where records go that were committed (rule
-    /// 74). Waits for the disk.
-    pub(crate) fn cut(
-        &self,
-        asked: (Following, Offset),
-        cut: Cut,
-        truncations: &mut Truncations,
-    ) -> Result<(), CutRefused> {
-        let _stays = self.home.stay();
+    fn truncate(&mut self, asked: (Following, Offset), truncation: Truncation) -> Result<(), CutRefused> {
+        let (partition, name) = (self.partition, self.partition.topic_partition());
+        let _stays = partition.home.stay();
         let mut woken = Wakes::new();
-        let done = self.dir().cut(self, asked, cut, &mut woken);
+        let done = partition.dir().truncate(partition, asked, truncation, &mut woken);
         wake(woken);
         match &done {
             Ok(loss) => {
                 // A truncation inside a batch removes the whole batch.
-                let cut = match (cut, self.bounds()) {
-                    (Cut::At(_), Some((_, end))) => Cut::At(end),
-                    _ => cut,
+                let truncation = match (truncation, partition.bounds()) {
+                    (Truncation::To(_), Some((_, end))) => Truncation::To(end),
+                    _ => truncation,
                 };
-                truncations.log(self.topic_partition(), asked, cut, *loss);
+                self.truncations.log(name, asked, truncation, *loss);
             }
-            Err(CutRefused::Log(ReadError::Disk(error))) => {
-                self.dir().write_failed(self.topic_partition(), error);
-            }
+            Err(CutRefused::Log(ReadError::Disk(error))) => partition.dir().write_failed(name, error),
             Err(_) => {}
         }
         done.map(drop)
+    }
+
+    /// What a full directory has left is for coordinators, metadata and deletions.
+    fn lacks_room(&self) -> bool {
+        self.partition.dir().is_full() && !is_internal(&self.partition.topic_partition().topic)
+    }
+
+    fn report(&mut self, following: Following, problem: Problem) {
+        let name = self.partition.topic_partition();
+        match problem {
+            Problem::Error(Some(
+                code @ (ErrorCode::ClusterAuthorizationFailed | ErrorCode::TopicAuthorizationFailed),
+            )) => {
+                if let Some(left_out) = DENIALS.permit() {
+                    tracing::warn!(
+                        left_out,
+                        "{name}: leader {} denied the replica fetch ({}); check that all brokers have the same \
+                         inter.broker.listener.name, and that this broker's principal is a super user",
+                        following.leader,
+                        code.name()
+                    );
+                }
+            }
+            Problem::Error(code) => {
+                let error = code.map_or("unknown error code", ErrorCode::name);
+                tracing::debug!("{name}: fetch from the leader failed: {error}");
+            }
+            Problem::Restarts(reason) => tracing::warn!("{name}: {reason}"),
+            Problem::NotAppended(refused) => {
+                tracing::warn!("{name}: cannot append the records fetched from the leader: {refused}");
+            }
+        }
     }
 }

@@ -1,201 +1,138 @@
-//! The journal of a log directory in use: the syncer writes it, a thread of its own makes the segments follow.
+//! The journal of a log directory: its lock, and the checkpointer thread. The rules are in `core/node/src/sync.rs`.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use broker_runtime::clock::now_ms;
+use broker_runtime::clock::{now_ms, steady_ms};
 use model::Offset;
+use node::sync::{Activity, JournalState, Limits, Round, Task};
+use node::truncation::{ReplicaLock, Truncated, Truncation, truncate};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use replication::{CutLoss, CutRefused, Following};
-use storage::{Journal, JournalKey, Tail, Takes};
+use storage::{Journal, JournalKey};
 
 use super::dir::{HostedDir, is_out_of_descriptors, is_out_of_space};
-use super::follow::Cut;
 use super::partition::HostedPartition;
-use super::syncer::FEW;
-use super::waiting::{Wakes, wake};
+use super::syncer::Members;
+use super::waiting::{HostedReplica, ProduceToken, Wakes, WatchToken, wake};
 
 /// The size of each of the two files.
 const BYTES: u64 = if cfg!(test) { 1 << 20 } else { 64 << 20 };
-/// A partition with more to sync than this, 128 KiB, is synced by itself: writing that twice costs more than a sync.
-const LARGE: u64 = BYTES / 512;
-/// While files are being synced already, more of it goes to the journal: it would wait for that otherwise.
-const HUGE: u64 = BYTES / 8;
-/// Before the files of partitions are synced for the journal, the disk is given what they hold in parts of 256 KiB.
-/// Given all of it at once, it lets the journal's own syncs wait until it has written that.
+/// 128 KiB, 8 MiB, and 1,000 rounds a minute.
+const LIMITS: Limits = Limits {
+    large_bytes: BYTES / 512,
+    huge_bytes: BYTES / 8,
+    frequent_rounds: 1_000,
+};
+/// Segments are written back in parts of this size. Given all at once, the disk delays the journal's own syncs.
 const PART: usize = 256 << 10;
-/// Who fills a file of the journal sooner than this, at 80 MB/s and more, is after throughput: all at once costs the
-/// least.
-const HASTE: Duration = Duration::from_millis(800);
-/// After so many rounds by the files of few partitions within [`PERIOD`] there is a journal for them too. Who writes
-/// less often does not need it, and has the room.
-const OFTEN: u32 = 1_000;
-const PERIOD: Duration = Duration::from_secs(60);
-/// So much of the room that is left it may take, when it is made: a disk that is short of room gets none.
+/// A journal is created only if it takes at most this fraction of the free space.
 const SHARE: u64 = 8;
-/// How long after one could not be made for want of room or descriptors the next attempt comes.
-const RETRY: Duration = Duration::from_secs(60);
 
-/// The journal, and what its thread has to do.
-#[derive(Default)]
+type State = JournalState<Arc<HostedPartition>>;
+
+/// The journal, and the work of its thread.
 pub(super) struct DirJournal {
     state: Mutex<State>,
     changed: Condvar,
-    /// Somebody waits for what the thread is at, or for what it is to do next: it ends writing back. Set under the lock
-    /// of the state.
+    /// A thread waits for the checkpointer, which therefore stops writing back. Set under the lock.
     hurry: AtomicBool,
+    /// Set under the lock.
+    is_stopped: AtomicBool,
 }
 
-#[derive(Default)]
-struct State {
-    /// Made when many partitions are dirty at once, or few of them often.
-    journal: Option<Journal>,
-    /// The rounds that had to do without it, since when they are counted.
-    rounds_without: Option<(Instant, u32)>,
-    wanted: bool,
-    refused: Option<Instant>,
-    /// Whose files are to be synced, though nobody waits.
-    to_flush: Vec<Arc<HostedPartition>>,
-    work: Work,
-    /// When the last checkpoint began.
-    checkpointed: Option<Instant>,
-    /// Whether somebody waited for it.
-    was_awaited: bool,
-    stopped: bool,
-}
-
-/// What the journal's thread is at.
-#[derive(Clone, Copy, Default, PartialEq)]
-enum Work {
-    #[default]
-    Waiting,
-    /// Whoever wants to sync files comes in between.
-    WritingBack,
-    SyncingFiles,
-}
-
-impl State {
-    /// A round of so many partitions has to do without a journal. Whether one is to be made.
-    fn wants_one(&mut self, partitions: usize, now: Instant) -> bool {
-        let counted = self.rounds_without.filter(|(since, _)| now - *since < PERIOD);
-        let (since, rounds) = counted.unwrap_or((now, 0));
-        self.rounds_without = Some((since, rounds + 1));
-        let is_needed = partitions > FEW || rounds >= OFTEN;
-        self.wanted = is_needed && self.refused.is_none_or(|refused| refused.elapsed() > RETRY);
-        self.wanted
-    }
-
-    /// Whether who wants to sync other files waits: files are synced for it, or a checkpoint has yet to begin.
-    fn is_checkpointing(&self) -> bool {
-        let is_due = || self.journal.as_ref().and_then(Journal::to_checkpoint).is_some();
-        match self.work {
-            Work::Waiting => is_due(),
-            Work::WritingBack => false,
-            Work::SyncingFiles => true,
+impl Default for DirJournal {
+    fn default() -> DirJournal {
+        DirJournal {
+            state: Mutex::new(State::new(LIMITS)),
+            changed: Condvar::new(),
+            hurry: AtomicBool::new(false),
+            is_stopped: AtomicBool::new(false),
         }
-    }
-
-    /// A checkpoint begins. Whether it follows on the last one so soon, or on one so late, that it is to be done at once.
-    fn begins_in_haste(&mut self, now: Instant) -> bool {
-        let last = self.checkpointed.replace(now);
-        std::mem::take(&mut self.was_awaited) || last.is_some_and(|last| now - last < HASTE)
     }
 }
 
 impl DirJournal {
-    /// What it is at, and how long ago its last checkpoint began. Its lock may be held over a sync, which is not awaited.
+    /// Its state in words, and the age of its last checkpoint. Does not wait for a sync that holds the lock.
     pub(super) fn told(&self) -> (&'static str, Option<Duration>) {
         let Some(state) = self.state.try_lock_for(Duration::from_millis(10)) else {
             return ("write in progress", None);
         };
-        let words = match (&state.journal, state.work) {
-            (None, _) if state.refused.is_some() => "not created: not enough disk space or file descriptors",
+        let words = match (&state.journal, state.activity) {
+            (None, _) if state.was_refused() => "not created: not enough disk space or file descriptors",
             (None, _) => "not needed yet",
-            (Some(_), Work::Waiting) => "in use",
-            (Some(_), Work::WritingBack | Work::SyncingFiles) => "in use, checkpoint in progress",
+            (Some(_), Activity::Idle) => "in use",
+            (Some(_), Activity::WritingBack | Activity::SyncingFiles) => "in use, checkpoint in progress",
         };
-        (words, state.checkpointed.map(|at| at.elapsed()))
+        let age = |at_ms: i64| Duration::from_millis(steady_ms().abs_diff(at_ms));
+        (words, state.checkpoint_ms().map(age))
+    }
+
+    /// Wakes the checkpointer. Called under the lock.
+    pub(super) fn notify(&self) {
+        self.changed.notify_all();
+    }
+
+    /// The same, and interrupts its writing back.
+    pub(super) fn urge(&self) {
+        self.hurry.store(true, Ordering::Relaxed);
+        self.notify();
+    }
+
+    fn is_stopped(&self) -> bool {
+        self.is_stopped.load(Ordering::Relaxed)
     }
 }
 
-/// What became of a round.
-pub(super) enum Journaled {
-    /// What can be is durable; these are to be synced by themselves.
-    But(Vec<Arc<HostedPartition>>),
-    /// There is no room for it: everything is to be synced by itself.
-    Not,
+/// A partition, and the requests to wake once the journal's lock is free.
+struct Locked<'a>(&'a HostedPartition, &'a mut Wakes);
+
+impl ReplicaLock for Locked<'_> {
+    type Produce = ProduceToken;
+    type Fetch = WatchToken;
+
+    fn with<T>(&mut self, act: impl FnOnce(&mut HostedReplica, &mut Wakes) -> T) -> Option<T> {
+        self.0.with_wakes(self.1, act)
+    }
 }
 
 impl HostedDir {
-    /// Makes durable what these partitions have, as far as the journal takes it. Nothing of them may be cut meanwhile:
-    /// the journal is held from the moment that looks at them until what it has counts.
-    pub(super) fn sync_by_journal(&self, dirty: &[Arc<HostedPartition>]) -> std::io::Result<Journaled> {
-        let mut woken = Wakes::new();
-        let journaled = self.journal_round(dirty, &mut woken);
-        // With the journal free again: those who wake answer and read.
-        wake(woken);
-        journaled
-    }
-
-    fn journal_round(&self, dirty: &[Arc<HostedPartition>], woken: &mut Wakes) -> std::io::Result<Journaled> {
+    /// Makes these partitions durable as far as the journal takes them. Returns the others, or `None` if it takes nothing.
+    pub(super) fn sync_by_journal(
+        &self,
+        dirty: &[Arc<HostedPartition>],
+    ) -> std::io::Result<Option<Vec<Arc<HostedPartition>>>> {
+        let mut members = Members::of(self);
         let mut state = self.journal.state.lock();
-        loop {
-            let is_checkpointing = state.is_checkpointing();
-            let Some(journal) = &mut state.journal else {
-                if state.wants_one(dirty.len(), Instant::now()) {
-                    self.journal.changed.notify_all();
-                }
-                return Ok(Journaled::Not);
-            };
-            let was_due = journal.to_checkpoint().is_some();
-            let mut sorted = Sorted::of(self, dirty, if is_checkpointing { HUGE } else { LARGE });
-            if is_checkpointing && journal.takes(&sorted.round) != Takes::Now {
-                // What is little goes at once, and does not wait with what is much.
-                sorted = Sorted::of(self, dirty, LARGE);
+        let remaining = loop {
+            match state.round(&mut members, dirty, steady_ms) {
+                Ok(Round::Remaining(remaining)) => break Ok(Some(remaining)),
+                Ok(Round::NoJournal) => break Ok(None),
+                Ok(Round::Full) if self.is_failed() => break Ok(Some(Vec::new())),
+                Ok(Round::Full) => self.wait_for_checkpoint(&mut state),
+                Err(error) => break Err(error),
             }
-            match journal.takes(&sorted.round) {
-                Takes::Never => return Ok(Journaled::Not),
-                Takes::Later if self.is_failed() => return Ok(Journaled::But(Vec::new())),
-                Takes::Later => {
-                    self.wait_for_checkpoint(&mut state);
-                    continue;
-                }
-                Takes::Now => {}
-            }
-            if !sorted.round.is_empty() {
-                match journal.write(&sorted.round) {
-                    Err(error) if is_out_of_space(&error) => return Ok(Journaled::Not),
-                    written => written?,
-                }
-                sorted.count(woken);
-            }
-            if !was_due && journal.to_checkpoint().is_some() {
-                self.journal.hurry.store(true, Ordering::Relaxed);
-                self.journal.changed.notify_all();
-            }
-            if !is_checkpointing && state.is_checkpointing() && !sorted.others.is_empty() {
-                // This round filled a file: by their own files the others would wait for what that began.
-                continue;
-            }
-            return Ok(Journaled::But(sorted.others));
-        }
+        };
+        drop(state);
+        // Woken requests respond and read, so the journal must be free.
+        wake(members.woken);
+        remaining
     }
 
     /// Has the files of partitions made durable though nobody waits for it: the journal would not move what goes by the
     /// files, and would take room for nothing.
     pub(super) fn flush_soon(&self, partitions: impl IntoIterator<Item = Arc<HostedPartition>>) {
         let mut state = self.journal.state.lock();
-        if !state.stopped && !self.is_failed() {
+        if !self.journal.is_stopped() && !self.is_failed() {
             state.to_flush.extend(partitions);
             self.journal.changed.notify_all();
         }
     }
 
     fn wait_for_checkpoint(&self, state: &mut MutexGuard<'_, State>) {
-        state.was_awaited = true;
-        self.journal.hurry.store(true, Ordering::Relaxed);
-        self.journal.changed.notify_all();
+        state.await_checkpoint();
+        self.journal.urge();
         self.journal.changed.wait(state);
     }
 
@@ -211,14 +148,13 @@ impl HostedDir {
         Ok(())
     }
 
-    /// Has a log cut, or begun anew, with the ticket for it: what the journal has of the log is void before, and no round is
-    /// written meanwhile. Waits for the disk, with the log's lock held while its files are cut: a follower's, which is
-    /// rare, and has nobody who produces to it.
-    pub(super) fn cut(
+    /// Truncates a follower's log while no sync runs. The log's lock is held while its files are truncated, which is rare and
+    /// delays no producer.
+    pub(super) fn truncate(
         &self,
         partition: &HostedPartition,
         asked: (Following, Offset),
-        cut: Cut,
+        truncation: Truncation,
         woken: &mut Wakes,
     ) -> Result<Option<CutLoss>, CutRefused> {
         let mut state = self.journal.state.lock();
@@ -227,29 +163,11 @@ impl HostedDir {
             if self.is_failed() {
                 return Err(CutRefused::Offline);
             }
-            let announced = partition.with_wakes(woken, |replica, _| {
-                let offset = match cut {
-                    _ if !replica.is_as_asked(asked) => return Err(CutRefused::Overtaken),
-                    Cut::At(offset) => offset,
-                    Cut::RestartAt(_) => replica.log().log_start_offset(),
-                };
-                replica.announce_cut(offset)
-            });
-            let announced = announced.unwrap_or(Err(CutRefused::Offline))?;
-            let ticket = self
-                .log_dir()
-                .begin_cut(state.journal.as_mut(), || Ok(announced))?;
-            if let Some(ticket) = ticket {
-                let done = partition.with_wakes(woken, |replica, woken| match cut {
-                    _ if !replica.is_as_asked(asked) => Err(CutRefused::Overtaken),
-                    Cut::At(_) => replica.truncate(ticket, now_ms(), woken),
-                    Cut::RestartAt(offset) => {
-                        replica.restart_at(ticket, offset, now_ms(), woken).map(|()| None)
-                    }
-                });
-                return done.unwrap_or(Err(CutRefused::Offline));
+            let (mut replica, journal) = (Locked(partition, woken), state.journal.as_mut());
+            match truncate(&mut replica, self.log_dir(), journal, asked, truncation, now_ms())? {
+                Truncated::Done(loss) => return Ok(loss),
+                Truncated::JournalFull => drop(turn),
             }
-            drop(turn);
             self.wait_for_checkpoint(&mut state);
         }
     }
@@ -266,10 +184,9 @@ impl HostedDir {
 
     /// Called when nothing is written to it any more.
     pub(super) fn stop_journal(&self) {
-        let mut state = self.journal.state.lock();
-        state.stopped = true;
-        self.journal.hurry.store(true, Ordering::Relaxed);
-        self.journal.changed.notify_all();
+        let _state = self.journal.state.lock();
+        self.journal.is_stopped.store(true, Ordering::Relaxed);
+        self.journal.urge();
     }
 
     /// Lets go of the files of a directory that has failed: whoever opens it anew replays them.
@@ -279,27 +196,25 @@ impl HostedDir {
 
     fn checkpoint_until_stopped(&self) -> std::io::Result<()> {
         let mut state = self.journal.state.lock();
-        while !state.stopped && !self.is_failed() {
-            if let Some(keys) = state.journal.as_ref().and_then(Journal::to_checkpoint) {
-                let members = MutexGuard::unlocked(&mut state, || self.journaled(&keys));
-                let in_haste = state.begins_in_haste(Instant::now());
-                self.flush(&mut state, &members, in_haste);
-                if self.is_failed() {
-                    break;
+        while !self.journal.is_stopped() && !self.is_failed() {
+            match state.next_task() {
+                Some(Task::Checkpoint(keys)) => {
+                    let members = MutexGuard::unlocked(&mut state, || self.journaled(&keys));
+                    let in_haste = state.begin_checkpoint(steady_ms());
+                    self.flush(&mut state, &members, in_haste);
+                    if self.is_failed() {
+                        break;
+                    }
+                    are_online(&members)?;
+                    state.checkpointed();
+                    self.journal.notify();
                 }
-                are_online(&members)?;
-                state.journal.as_mut().map(Journal::checkpointed);
-                self.journal.changed.notify_all();
-            } else if !state.to_flush.is_empty() {
-                let partitions = std::mem::take(&mut state.to_flush);
-                self.flush(&mut state, &partitions, false);
-            } else if state.journal.is_none() && std::mem::take(&mut state.wanted) {
-                match MutexGuard::unlocked(&mut state, || self.make_journal())? {
-                    Some(journal) => state.journal = Some(journal),
-                    None => state.refused = Some(Instant::now()),
+                Some(Task::Flush(partitions)) => self.flush(&mut state, &partitions, false),
+                Some(Task::Create) => {
+                    let journal = MutexGuard::unlocked(&mut state, || self.make_journal())?;
+                    state.created(journal, steady_ms());
                 }
-            } else {
-                self.journal.changed.wait(&mut state);
+                None => self.journal.changed.wait(&mut state),
             }
         }
         Ok(())
@@ -328,12 +243,12 @@ impl HostedDir {
     fn flush(&self, state: &mut MutexGuard<'_, State>, members: &[Arc<HostedPartition>], in_haste: bool) {
         if !in_haste {
             self.journal.hurry.store(false, Ordering::Relaxed);
-            state.work = Work::WritingBack;
+            state.activity = Activity::WritingBack;
             MutexGuard::unlocked(state, || self.write_back(members));
         }
-        state.work = Work::SyncingFiles;
+        state.activity = Activity::SyncingFiles;
         MutexGuard::unlocked(state, || self.sync_files(members));
-        state.work = Work::Waiting;
+        state.activity = Activity::Idle;
     }
 
     /// Little by little has the disk write what the segments of these hold, or puts the directory out of use.
@@ -377,45 +292,6 @@ fn entropy() -> std::io::Result<u64> {
     let mut bytes = [0; 8];
     getrandom::fill(&mut bytes).map_err(std::io::Error::other)?;
     Ok(u64::from_be_bytes(bytes))
-}
-
-/// What is dirty, by what becomes of it.
-#[derive(Default)]
-struct Sorted<'p> {
-    /// Goes to the journal, with whose it is.
-    round: Vec<(JournalKey, Tail)>,
-    partitions: Vec<&'p Arc<HostedPartition>>,
-    /// Are to be synced by themselves.
-    others: Vec<Arc<HostedPartition>>,
-}
-
-impl<'p> Sorted<'p> {
-    fn of(dir: &HostedDir, dirty: &'p [Arc<HostedPartition>], large: u64) -> Sorted<'p> {
-        let mut sorted = Sorted::default();
-        for partition in dirty {
-            let Some(unsynced) = dir.unsynced_of(partition) else {
-                continue;
-            };
-            match unsynced.tail() {
-                // The journal has all of it, since before somebody asked.
-                Some(tail) if tail.bytes() == 0 => {}
-                Some(tail) if tail.bytes() <= large => {
-                    sorted.round.push((partition.journal_key(), tail.clone()));
-                    sorted.partitions.push(partition);
-                }
-                _ => sorted.others.push(partition.clone()),
-            }
-        }
-        sorted
-    }
-
-    /// The round is durable.
-    fn count(&self, woken: &mut Wakes) {
-        for (partition, (_, tail)) in self.partitions.iter().zip(&self.round) {
-            partition.with_wakes(woken, |replica, woken| replica.journaled(tail, woken));
-            partition.tell_leader();
-        }
-    }
 }
 
 #[cfg(test)]

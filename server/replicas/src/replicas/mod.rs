@@ -10,8 +10,6 @@ mod contents;
 mod deletion;
 mod dir;
 mod disks;
-mod early;
-mod early_batches;
 mod facts;
 mod fetch;
 mod follow;
@@ -75,11 +73,12 @@ pub use facts::DirFacts;
 pub use fetch::{
     Asker, FetchAnswer, FetchKey, FetchLimits, PartitionAnswer, PartitionError, Reads, Round, SessionOwner,
 };
-pub(crate) use follow::{Cut, Truncations};
+pub(crate) use follow::{FollowedPartition, Truncations};
 pub use in_sync::AlterPartitionAnswered;
 pub use in_sync::AskController;
 pub use monitor::DiskMonitor;
 pub use moving::{FutureContent, MoveRefused};
+pub use node::sequences::Sequence;
 pub use open_transactions::{Sighting, TransactionOrigin};
 pub use partition::{Figures, HostedPartition};
 pub use produce::{SlotEnd, Waits};
@@ -88,7 +87,6 @@ pub use repairs::Repairs;
 pub use schema_ids::AskRegistry;
 pub use schema_ids::{SchemaId, SchemaIds};
 pub use sharing::{OutlineAsked, Watching};
-pub use skipped::Sequence;
 pub use start_log::Opening;
 pub(crate) use syncer::sync_aside;
 pub use syncer::sync_now;
@@ -192,7 +190,7 @@ pub struct Replicas {
     /// What each directory was found in, and what was done about it.
     repairs: Vec<Repairs>,
     pub schema_ids: SchemaIds,
-    pub early_batches: early_batches::EarlyBatches,
+    pub early_batches: skipped::EarlyBatches,
 }
 
 /// A fetch, versions translated away.
@@ -268,14 +266,14 @@ impl Replicas {
             ask_controller: open.ask_controller.clone(),
             metrics: open.metrics.clone(),
             in_sync_changes: Mutex::default(),
-            early_batches: early_batches::EarlyBatches::default(),
+            early_batches: skipped::EarlyBatches::default(),
             broker_epoch: AtomicI64::new(-1),
             racks: ArcSwap::default(),
             cordoned: ArcSwap::default(),
             closing_threads: AtomicUsize::new(0),
             repairs,
             dirs: Dirs::new(&dirs, &open.config.log_dirs),
-            keepers: Keepers::default(),
+            keepers: Keepers::new(open.config.node_id),
             config: open.config,
         });
         replicas.start_threads(&open.halt)?;

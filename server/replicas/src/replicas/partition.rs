@@ -11,6 +11,7 @@ use broker_runtime::clock::steady_ms;
 use broker_runtime::metrics::{Traffic, TrafficThen};
 use bytes::Bytes;
 use model::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicPartition, Uuid};
+use node::early_mark::EarlyMark;
 use parking_lot::{Mutex, MutexGuard};
 use replication::{
     Accepted, Acks, AppendRefused, Breach, Durability, Isolation, LeaderRefusal, ProduceOutcome, Replica,
@@ -21,7 +22,6 @@ use storage::{AppendError, Appended, JournalKey, JudgedBatches, Log, Origin, Pie
 use super::attempts::Attempts;
 use super::cleaner::CleanerMark;
 use super::dir::HostedDir;
-use super::early::EarlyMark;
 use super::follow::OnDurable;
 use super::home::Home;
 use super::scrubber::Rereads;
@@ -50,7 +50,7 @@ pub struct HostedPartition {
     /// The places where damage has stopped a reader, by segment and byte.
     pub(super) damage_told: Mutex<BTreeSet<(Offset, u64)>>,
     /// Whether its records count before they are durable, or did.
-    pub(super) early: EarlyMark,
+    pub(super) early: Mutex<EarlyMark>,
     pub(super) traffic: Traffic,
     pub(super) attempts: Attempts,
     pub(super) skipped: Skipped,
@@ -100,8 +100,8 @@ impl HostedPartition {
     ) -> HostedPartition {
         let end = log.log_end_offset();
         let topic_partition = log.topic_partition().clone();
-        let early = EarlyMark::of(&log);
-        let config = early.permit(&config);
+        let mut early = EarlyMark::of(&log);
+        let config = permitted(&mut early, &config);
         let replica = Replica::new(log, config.durability, high_watermark);
         HostedPartition {
             topic_partition,
@@ -127,7 +127,7 @@ impl HostedPartition {
             attempts: Attempts::default(),
             skipped: Skipped::default(),
             rereads: Rereads::default(),
-            early,
+            early: Mutex::new(early),
             traffic: Traffic::default(),
         }
     }
@@ -150,7 +150,7 @@ impl HostedPartition {
 
     /// Whether after a crash it may lack what was acknowledged before it was durable.
     pub(super) fn counted_early(&self) -> bool {
-        self.early.is_there()
+        self.early.lock().is_present()
     }
 
     pub fn topic_partition(&self) -> &TopicPartition {
@@ -498,7 +498,7 @@ impl HostedPartition {
     /// Another configuration of its topic.
     pub(super) fn set_config(self: &Arc<Self>, config: &Arc<TopicConfig>) {
         let stays = self.home.stay();
-        let config = &self.early.permit(config);
+        let config = &permitted(&mut self.early.lock(), config);
         drop(stays);
         let mut woken = Wakes::new();
         let sync_need = {
@@ -605,6 +605,22 @@ impl HostedPartition {
     pub(super) fn is_gone(&self) -> bool {
         self.lock().replica.is_none()
     }
+}
+
+/// The configuration that may take effect: without its marker file, a log acknowledges only what is durable.
+fn permitted(early: &mut EarlyMark, config: &Arc<TopicConfig>) -> Arc<TopicConfig> {
+    let Err(error) = early.permit(config.durability) else {
+        return Arc::clone(config);
+    };
+    tracing::warn!(
+        "cannot write {}: {error}; this partition acknowledges records only after fsync until the topic \
+         configuration changes",
+        early.path().display()
+    );
+    Arc::new(TopicConfig {
+        durability: Durability::Fsync,
+        ..TopicConfig::clone(config)
+    })
 }
 
 impl State {

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use broker_config::TopicConfig;
 use broker_runtime::clock::now_ms;
-use metadata::image::{
-    ConfigKind, DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition, Topic,
-};
+use metadata::image::{ConfigKind, DIRECTORY_LOST, Partition, Topic};
 use metadata::{Delta, Image, TopicFate};
-use model::{BrokerId, Offset, TopicPartition, Uuid};
+use model::{Offset, TopicPartition, Uuid};
+use node::directories::{assigned_dir, has_lost_dir, may_rebuild};
+use node::lifecycle::has_registration;
 use replication::RoleByImage;
 use storage::{FolderKind, JournalKey, Log, LogPlace, OpenError};
 
@@ -91,14 +91,10 @@ impl Replicas {
         self.host(image, image.topics.partitions().collect());
     }
 
-    /// Whether an image has the registration of this process: by an older one it might lead in an epoch in which the process
-    /// before it has written.
+    /// Whether an image has the registration of this process.
     fn is_acted_on(&self, image: &Image) -> bool {
-        let registered = image
-            .cluster
-            .broker(self.config.node_id)
-            .map(|broker| broker.epoch);
-        self.broker_epoch().is_some_and(|epoch| registered >= Some(epoch))
+        let epoch = self.broker_epoch();
+        epoch.is_some_and(|epoch| has_registration(image, self.config.node_id, epoch))
     }
 
     /// Brokers came, went, or may be in sync again: it concerns who leads partitions that they have.
@@ -356,20 +352,16 @@ impl Replicas {
         }
     }
 
-    /// Whether a replica begins empty in place of one whose directory is gone: where another broker leads, to copy from it.
-    /// Without a leader it may be elected, and its records would be gone for everybody: only where the topic says so.
+    /// Whether a replica whose directory is lost is rebuilt from an empty log now.
     fn is_made_anew(&self, key: (Uuid, i32), partition: &Partition, config: &TopicConfig) -> bool {
-        let may_be_empty = match partition.leader {
-            Some(leader) => leader != self.config.node_id,
-            None => config.unclean_election,
-        };
-        may_be_empty && self.has_lost_dir(partition) && self.may_have_less(key, partition)
+        may_rebuild(partition, self.config.node_id, || config.unclean_election)
+            && self.has_lost_dir(partition)
+            && self.with_doubts(|doubts| doubts.may_serve(key, partition))
     }
 
-    /// Whether the directory of a replica is gone for good, as after a change of the disk. One that is only out of use may
-    /// come back with its records.
+    /// Whether the directory of a replica is gone for good, as after a change of the disk.
     pub(super) fn has_lost_dir(&self, partition: &Partition) -> bool {
-        assigned_dir(partition, self.config.node_id).is_some_and(|id| self.dirs.is_lost(id))
+        has_lost_dir(self.dirs.slots(), partition, self.config.node_id)
     }
 
     /// Replicas that lie in another directory than the metadata log says, and in which.
@@ -577,10 +569,4 @@ impl Replicas {
             changed.for_each(|changed| configure(&changed.name));
         }
     }
-}
-
-/// The directory that the metadata log assigns to a broker's replica, if it does.
-pub(super) fn assigned_dir(partition: &Partition, broker: BrokerId) -> Option<Uuid> {
-    let assigned = partition.directory_of(broker);
-    assigned.filter(|id| !matches!(*id, DIRECTORY_UNASSIGNED | DIRECTORY_MIGRATING))
 }

@@ -1,5 +1,6 @@
 //! The end: what waits is answered, then every log is closed, so that the next start has nothing to repair.
 
+use node::sync::FEW_LOGS;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -7,7 +8,6 @@ use model::BrokerEpoch;
 use storage::{ClosingLog, Journal, Log};
 
 use super::dir::HostedDir;
-use super::syncer::FEW;
 use super::threads::{in_parallel, join_all};
 use super::{HostedPartition, Replicas};
 
@@ -91,7 +91,7 @@ fn close_logs(dir: &HostedDir, logs: Vec<Arc<HostedPartition>>, threads: usize) 
         partition.take_log().map(Log::begin_close).transpose()
     })?;
     let closing: Vec<_> = closing.into_iter().flatten().collect();
-    if closing.len() > FEW && dir.log_dir().can_sync_file_system() {
+    if closing.len() > FEW_LOGS && dir.log_dir().can_sync_file_system() {
         // A few syncs a log take seconds where there are many.
         dir.log_dir().sync_file_system()?;
         try_all(closing, threads, ClosingLog::finish)?;

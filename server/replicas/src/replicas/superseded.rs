@@ -6,10 +6,10 @@ use std::path::PathBuf;
 use broker_config::storage_dirs::OpenedDir;
 use metadata::image::DIRECTORY_LOST;
 use model::TopicPartition;
+use node::directories::assigned_dir;
 use storage::{FolderKind, OpenError};
 
 use super::OpenReplicas;
-use super::roles::assigned_dir;
 
 /// Adds to those that lie `elsewhere` the partitions with a folder in a directory that the metadata assigns to another one,
 /// where that has a folder too, or cannot be asked while this one has been away. A folder that somebody has moved by hand is

@@ -1,6 +1,6 @@
 //! Group commit: one thread per log directory makes durable what is dirty, and one sync serves everybody who waits.
 //!
-//! Little at a time is made durable by the journal of the directory, `journal.rs`, much of one partition by its files.
+//! `core/node/src/sync.rs` decides what goes through the journal and what is synced by its files.
 //!
 //! While a sync runs, appends go on and gather for the next one. What nobody waits for gathers longer: a sync costs about
 //! the same whatever it covers, and the pages of a file that was just synced cost more to write.
@@ -11,14 +11,12 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use storage::Unsynced;
+use node::sync::{DirLogs, Wake, sync_files, sync_together};
+use storage::{JournalKey, LogDir, Tail, Unsynced};
 
 use super::dir::{HostedDir, has_no_descriptor};
-use super::journal::Journaled;
 use super::partition::HostedPartition;
-
-/// The files of so many partitions are synced one by one, of more by one sync of the file system.
-pub(super) const FEW: usize = 3;
+use super::waiting::Wakes;
 
 /// How long what nobody waits for may stay undurable, and the watermark behind it.
 const PATIENCE: Duration = Duration::from_millis(10);
@@ -125,6 +123,68 @@ pub(crate) fn sync_aside<'p, T>(
     appended
 }
 
+/// The partitions of a directory, for one sync round.
+pub(super) struct Members<'a> {
+    dir: &'a HostedDir,
+    /// The requests that the journal has completed.
+    pub(super) woken: Wakes,
+}
+
+impl Members<'_> {
+    pub(super) fn of(dir: &HostedDir) -> Members<'_> {
+        Members {
+            dir,
+            woken: Wakes::new(),
+        }
+    }
+}
+
+impl DirLogs for Members<'_> {
+    type Log = Arc<HostedPartition>;
+
+    fn log_dir(&self) -> &LogDir {
+        self.dir.log_dir()
+    }
+
+    fn journal_key(&self, log: &Self::Log) -> JournalKey {
+        log.journal_key()
+    }
+
+    fn unsynced(&mut self, log: &Self::Log) -> Option<Unsynced> {
+        self.dir.unsynced_of(log)
+    }
+
+    fn is_deleted(&self, log: &Self::Log) -> bool {
+        log.is_gone()
+    }
+
+    fn sync(&self, log: &Self::Log, unsynced: &Unsynced) -> std::io::Result<()> {
+        self.dir.sync_one(log, unsynced)
+    }
+
+    fn sync_file_system(&self) -> std::io::Result<()> {
+        self.dir.log_dir().sync_file_system()?;
+        self.dir.syncs_returned.fetch_add(1, Ordering::Relaxed);
+        Ok(())
+    }
+
+    fn synced(&mut self, log: &Self::Log, unsynced: &Unsynced) {
+        log.synced(unsynced);
+    }
+
+    fn journaled(&mut self, log: &Self::Log, tail: &Tail) {
+        log.with_wakes(&mut self.woken, |replica, woken| replica.journaled(tail, woken));
+        log.tell_leader();
+    }
+
+    fn wake_checkpointer(&mut self, reason: Wake) {
+        match reason {
+            Wake::Create => self.dir.journal.notify(),
+            Wake::Checkpoint => self.dir.journal.urge(),
+        }
+    }
+}
+
 impl HostedDir {
     /// Has a partition synced, unless that is known already.
     pub(super) fn queue_for_sync(&self, partition: &Arc<HostedPartition>, need: SyncNeed) {
@@ -170,8 +230,8 @@ impl HostedDir {
 
     pub(super) fn sync_all(&self, dirty: &[Arc<HostedPartition>]) {
         match self.sync_by_journal(dirty) {
-            Ok(Journaled::But(others)) => self.sync_files(&others),
-            Ok(Journaled::Not) => self.sync_files(dirty),
+            Ok(Some(others)) => self.sync_files(&others),
+            Ok(None) => self.sync_files(dirty),
             Err(error) => self.fail(&format!("journal write: {error}")),
         }
     }
@@ -189,30 +249,9 @@ impl HostedDir {
         if self.is_failed() {
             return;
         }
-        let synced = if dirty.len() > FEW && self.log_dir().can_sync_file_system() {
-            self.sync_together(dirty)
-        } else {
-            self.sync_each(dirty)
-        };
-        if let Err(error) = synced {
+        if let Err(error) = sync_files(&mut Members::of(self), dirty) {
             self.fail(&format!("fsync: {error}"));
         }
-    }
-
-    /// Syncs one file after the other, and lets those go on who waited for it.
-    fn sync_each(&self, dirty: &[Arc<HostedPartition>]) -> std::io::Result<()> {
-        for partition in dirty {
-            let Some(unsynced) = self.unsynced_of(partition) else {
-                continue;
-            };
-            match self.sync_one(partition, &unsynced) {
-                Ok(()) => partition.synced(&unsynced),
-                // The folder of a partition that was deleted meanwhile is not where it was.
-                Err(_) if partition.is_gone() => {}
-                Err(error) => return Err(error),
-            }
-        }
-        Ok(())
     }
 
     /// Waits where the process has no descriptor for the folder: no file has failed then, and whoever waits for the sync
@@ -256,7 +295,7 @@ impl HostedDir {
             return;
         }
         let synced = match self.log_dir().can_sync_file_system() {
-            true => self.sync_together(&partitions),
+            true => sync_together(&mut Members::of(self), &partitions),
             false => self.sync_with_spare(&partitions),
         };
         if let Err(error) = synced {
@@ -279,27 +318,6 @@ impl HostedDir {
                 Err(_) if partition.is_gone() => {}
                 Err(error) => return Err(error),
             }
-        }
-        Ok(())
-    }
-
-    /// Syncs the whole file system: what one call covers costs less than a sync of each file.
-    fn sync_together(&self, dirty: &[Arc<HostedPartition>]) -> std::io::Result<()> {
-        let covered: Vec<_> = dirty
-            .iter()
-            .filter_map(|partition| Some((partition, self.unsynced_of(partition)?)))
-            .collect();
-        for (partition, unsynced) in &covered {
-            match unsynced.write() {
-                // The folder of a partition that was deleted meanwhile is not where it was.
-                Err(_) if partition.is_gone() => {}
-                written => written?,
-            }
-        }
-        self.log_dir().sync_file_system()?;
-        self.syncs_returned.fetch_add(1, Ordering::Relaxed);
-        for (partition, unsynced) in covered {
-            partition.synced(&unsynced);
         }
         Ok(())
     }

@@ -293,8 +293,8 @@ impl HostedPartition {
     pub(super) fn delete_old_segments(&self, now_ms: i64) -> Result<usize, ReadError> {
         let _stays = self.home.stay();
         self.learn_ages(now_ms)?;
-        self.with(|replica, _| self.early.look(replica));
-        self.early.settle()?;
+        self.with(|replica, _| self.early.lock().check(replica));
+        self.early.lock().remove_if_unneeded()?;
         let deleted = self.with(|replica, woken| replica.delete_old_segments(now_ms, woken));
         Ok(deleted.unwrap_or(Ok(0))?)
     }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use controller::{
-    AlterPartitionReply, BrokerError, BrokerHeartbeat, BrokerRegistration, CreateTopic, HeartbeatReply,
-    PlacedReplica, ProposedPartition, Reassignment,
+    AlterPartitionReply, BrokerError, BrokerHeartbeat, BrokerRegistration, CreatePartitions, CreateTopic,
+    HeartbeatReply, PlacedReplica, ProposedPartition, Reassignment,
 };
 use coordinator::{
     AddPartitions, CommitOffsets, ConsumerHeartbeat, EndTransaction, Ending, GroupError, Heartbeat,
@@ -13,11 +13,15 @@ use coordinator::{
     ShareKey, StateRequest, StreamsHeartbeat, SyncGroup, TransactionAnswer, TransactionPartition,
     TransactionVersion,
 };
-use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition, Uuid};
+use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, ProducerId, TopicPartition, Uuid};
+use node::PartitionKey;
+use node::follower::Report;
+use node::markers::AttemptId;
 use quorum::raft;
-use replication::{Acks, FollowerFetch, FollowerPosition, InSyncProposal, LeadersMarks};
+use replication::{Acks, InSyncProposal};
 use share::{Acknowledgement, Acquired, WriteId};
-use storage::{EpochEnd, JournalKey};
+use storage::JournalKey;
+use wire::messages::fetch::{FetchRequest, FetchResponse};
 
 /// A question to a node.
 #[derive(Clone, Debug)]
@@ -40,18 +44,19 @@ pub(crate) enum Question {
         epoch: BrokerEpoch,
         replicas: Vec<PlacedReplica>,
     },
+    /// To the active controller, for a producer that restarts.
+    AllocateProducerIds,
     /// To the active controller, by an administrator.
     Administer(Change),
     /// To the leader of the quorum, by an operator or by a node for itself.
     Voters(quorum::Change),
-    /// To a leader, by a follower; a leader that has nothing new may keep it for so long.
-    Fetch {
-        partitions: Vec<(JournalKey, FollowerFetch)>,
-        max_wait_ms: i64,
-    },
+    /// To a leader, by a follower.
+    Fetch(FetchRequest),
+    /// The same: ListOffsets, for the log start and end offsets.
+    Bounds(PartitionKey, LeaderEpoch),
     /// To a leader, by a client.
     Produce {
-        key: JournalKey,
+        key: PartitionKey,
         batch: Bytes,
         acks: Acks,
     },
@@ -139,6 +144,7 @@ pub(crate) enum OfGroup {
 pub(crate) enum Change {
     CreateTopics(Vec<CreateTopic>),
     DeleteTopic(&'static str),
+    CreatePartitions(CreatePartitions),
     /// `min.insync.replicas` of the cluster.
     Minimum(usize),
     /// `durability` of a topic.
@@ -161,7 +167,10 @@ pub(crate) enum Answer {
     Administered(bool),
     /// Another node decides, or none does. What was asked may have been decided all the same.
     NotController,
-    Fetched(Vec<(JournalKey, Result<FetchedPartition, Refused>)>),
+    Fetched(FetchResponse),
+    Bounds(Offset, Offset),
+    /// The first of a block.
+    ProducerId(ProducerId),
     /// Where the first record of the batch is; with acks=all once all are committed.
     Produced(Result<Offset, ErrorCode>),
     /// It cannot be done here, or not now. No coordinator has decided anything for it.
@@ -176,40 +185,36 @@ pub(crate) enum Answer {
     State(ShareAnswer),
 }
 
-/// What a leader says of one partition.
-#[derive(Clone, Debug)]
-pub(crate) struct FetchedPartition {
-    pub(crate) records: Bytes,
-    pub(crate) marks: LeadersMarks,
-    pub(crate) diverging: Option<EpochEnd>,
-}
-
-/// Why it says nothing, and from where to where its log goes, which ListOffsets would tell.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Refused {
-    pub(crate) code: ErrorCode,
-    pub(crate) start: Offset,
-    pub(crate) end: Offset,
-}
-
 /// What an answer is an answer to: it travels with the question, and comes back to who asked.
 #[derive(Clone, Debug)]
 pub(crate) enum Flight {
     Quorum(raft::Flight),
     Petition(Box<quorum::Petition>),
     Register,
-    Beat,
-    Alter(Vec<(TopicPartition, InSyncProposal)>),
+    Lifecycle,
+    Alter(Vec<(PartitionKey, InSyncProposal)>),
     Fetch(BrokerId),
-    Report(BrokerId, Vec<(JournalKey, FollowerPosition)>),
+    Report(BrokerId, Report),
     Enlist(Box<Enlisting>),
-    /// This and the next one for a part of the chore of a number.
-    Marker(u64, TransactionPartition),
+    Marker(AttemptId, TransactionPartition),
+    /// For a part of the errand of this number.
     Initialize(u64, PartitionId),
     /// A write of a share partition, or else the read with which its leader begins.
     State(JournalKey, LeaderEpoch, Option<WriteId>),
-    /// Nobody waits for the answer, or a client does.
+    /// A producer's batch of this number.
+    Batch(u64),
     Client,
+}
+
+impl Flight {
+    /// Whether both name the same request, of the kinds that a node abandons.
+    pub(crate) fn is_same(&self, other: &Flight) -> bool {
+        match (self, other) {
+            (Flight::Fetch(leader), Flight::Fetch(other)) => leader == other,
+            (Flight::Marker(id, _), Flight::Marker(other, _)) => id == other,
+            _ => false,
+        }
+    }
 }
 
 /// Names a question that waits for its answer.

@@ -16,9 +16,9 @@ mod witness;
 mod works;
 mod world;
 
-use crate::history::Violation;
-use crate::plant::Planted;
-use crate::world::Report;
+use crate::report::Report;
+use crate::violation::Violation;
+use planted::Planted;
 use world::World;
 
 /// How a seed is run.
@@ -50,13 +50,16 @@ impl Default for Options {
 /// # Errors
 /// What went wrong, when something did.
 pub fn run(seed: u64, options: Options) -> Result<Report, Violation> {
-    World::new(seed, options).run()
+    planted::plant(options.planted);
+    let result = World::new(seed, options).run();
+    planted::plant(None);
+    result
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plant::Plant;
+    use planted::Plant;
 
     fn some_seeds(nodes: i32, seeds: std::ops::Range<u64>) -> Report {
         let options = Options {

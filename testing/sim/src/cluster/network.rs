@@ -1,75 +1,146 @@
-//! The network between nodes, and from clients to them: who hears whom, and how late.
+//! The network between nodes and clients: links that are cut, lossy, paused or slow, and connections that stall.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
 use storage::Random;
 
-/// A place in the network: a node's number, or 0 for all clients.
+use super::messages::Question;
+use super::setup::one_of;
+
+/// A node's id, or 0 for all clients.
 pub(super) type Place = i32;
+
+/// The longest that a link pauses or a connection stalls.
+const STALL_MS: u64 = 8_000;
+
+/// What is wrong with one direction of a link.
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    Cut,
+    /// Messages are held until this time.
+    Paused(i64),
+    Slow,
+}
+
+/// The kinds of requests, for a seed in which the connections of one kind stall.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Traffic {
+    Isr,
+    Lifecycle,
+    Fetch,
+    Produce,
+    Coordinators,
+    Other,
+}
+
+impl Traffic {
+    pub(super) fn of(question: &Question) -> Traffic {
+        match question {
+            Question::Alter { .. } => Traffic::Isr,
+            Question::Register(_) | Question::Beat(_) | Question::Place { .. } => Traffic::Lifecycle,
+            Question::Fetch(_) | Question::Bounds(..) => Traffic::Fetch,
+            Question::Produce { .. } | Question::Transact(_) => Traffic::Produce,
+            Question::Transaction(_) | Question::Mark(..) | Question::State(..) => Traffic::Coordinators,
+            _ => Traffic::Other,
+        }
+    }
+}
 
 /// See the module.
 #[derive(Debug)]
 pub(super) struct Network {
-    /// A message takes up to so long, when nothing is wrong.
+    /// The longest delay without faults.
     usual_ms: u64,
-    /// Nothing arrives from the first at the second.
-    cut: BTreeSet<(Place, Place)>,
-    /// One message of so many is lost, and others are late.
+    faults: BTreeMap<(Place, Place), Fault>,
+    /// One message in so many is lost, and others are late.
     lossy: Option<u64>,
+    /// One message of this kind in so many stalls, while newer connections work.
+    stalls: Option<(Traffic, u64)>,
 }
 
 impl Network {
     pub(super) fn new(usual_ms: u64) -> Network {
         Network {
             usual_ms,
-            cut: BTreeSet::new(),
+            faults: BTreeMap::new(),
             lossy: None,
+            stalls: None,
         }
     }
 
-    /// How long a message takes; `None` if it never arrives.
-    pub(super) fn delay_ms(&self, from: Place, to: Place, random: &mut Random) -> Option<i64> {
-        if from == to {
+    /// In half of the seeds, the connections of one kind stall from now on.
+    pub(super) fn draw_stalls(&mut self, random: &mut Random) {
+        let kinds = [
+            (Traffic::Isr, 3),
+            (Traffic::Lifecycle, 12),
+            (Traffic::Fetch, 50),
+            (Traffic::Produce, 20),
+            (Traffic::Coordinators, 20),
+        ];
+        self.stalls = Some(one_of(random, kinds)).filter(|_| random.one_in(2));
+    }
+
+    /// The delay of a message; `None` if it is lost.
+    pub(super) fn delay_ms(
+        &self,
+        link: (Place, Place),
+        traffic: Traffic,
+        now_ms: i64,
+        random: &mut Random,
+    ) -> Option<i64> {
+        if link.0 == link.1 {
             return Some(0);
         }
-        let is_lost = self.lossy.is_some_and(|one_in| random.one_in(one_in));
-        if is_lost || self.cut.contains(&(from, to)) {
+        if self.lossy.is_some_and(|one_in| random.one_in(one_in)) {
             return None;
         }
-        let most = match self.lossy {
-            Some(_) if random.one_in(20) => 3_000,
-            _ => self.usual_ms,
+        let (held_ms, most_ms) = match self.faults.get(&link) {
+            Some(Fault::Cut) => return None,
+            Some(Fault::Paused(until_ms)) if now_ms < *until_ms => (until_ms - now_ms, self.usual_ms),
+            Some(Fault::Slow) => (0, 1_200),
+            _ if self
+                .stalls
+                .is_some_and(|(kind, one_in)| kind == traffic && random.one_in(one_in)) =>
+            {
+                (0, STALL_MS)
+            }
+            _ if self.lossy.is_some() && random.one_in(20) => (0, 3_000),
+            _ => (0, self.usual_ms),
         };
-        Some(1 + i64::try_from(random.below(most)).unwrap_or(0))
+        Some(held_ms + 1 + i64::try_from(random.below(most_ms)).unwrap_or(0))
     }
 
-    /// Whom a node does not hear any more, or who does not hear it, or both; of all others.
-    pub(super) fn cut_off(&mut self, place: Place, nodes: i32, random: &mut Random) {
+    /// Cuts, pauses or slows these links.
+    pub(super) fn disturb(
+        &mut self,
+        links: impl IntoIterator<Item = (Place, Place)>,
+        now_ms: i64,
+        random: &mut Random,
+    ) {
+        let paused = Fault::Paused(now_ms + i64::try_from(random.below(STALL_MS)).unwrap_or(0));
+        let fault = one_of(random, [Fault::Cut, Fault::Cut, paused, paused, Fault::Slow]);
+        self.faults.extend(links.into_iter().map(|link| (link, fault)));
+    }
+
+    /// The same for all links of a node, in one direction or both.
+    pub(super) fn isolate(&mut self, place: Place, nodes: i32, now_ms: i64, random: &mut Random) {
         let ways = random.below(3);
-        for other in (0..=nodes).filter(|other| *other != place) {
-            if ways != 0 {
-                self.cut.insert((place, other));
-            }
-            if ways != 1 {
-                self.cut.insert((other, place));
-            }
-        }
+        let others = (0..=nodes).filter(|other| *other != place);
+        let links = others.flat_map(|other| {
+            [
+                (ways != 0).then_some((place, other)),
+                (ways != 1).then_some((other, place)),
+            ]
+        });
+        self.disturb(links.flatten(), now_ms, random);
     }
 
-    /// One node does not hear another.
-    pub(super) fn cut_between(&mut self, from: Place, to: Place) {
-        self.cut.insert((from, to));
+    pub(super) fn toggle_loss(&mut self, random: &mut Random) {
+        self.lossy = self.lossy.is_none().then(|| random.between(5, 40));
     }
 
-    pub(super) fn lose(&mut self, random: &mut Random) {
-        self.lossy = match self.lossy {
-            None => Some(random.between(5, 40)),
-            Some(_) => None,
-        };
-    }
-
-    pub(super) fn heal_cuts(&mut self) {
-        self.cut.clear();
+    pub(super) fn heal_links(&mut self) {
+        self.faults.clear();
     }
 
     pub(super) fn heal(&mut self) {

@@ -1,8 +1,14 @@
 //! What the cluster of a seed is like: what it risks beside crashes and a bad network, and how fast everything is.
 
-use storage::Random;
+use std::sync::Arc;
 
-use crate::plant::{Plant, Planted};
+use model::{CONSUMER_OFFSETS, TRANSACTION_STATE, TopicPartition, is_internal};
+use storage::{CleanupPolicy, LogConfig, Random};
+
+use super::clients::GroupKind;
+use super::works::Works;
+use crate::records::DATA;
+use planted::{Plant, Planted};
 
 /// What a cluster risks, and with it what it promises.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,7 +75,7 @@ pub(super) struct Pace {
     /// How often leaderships go back to where they belong.
     pub(super) balance_every_ms: i64,
     /// What a follower takes at a time.
-    pub(super) fetch_bytes: usize,
+    pub(super) fetch_bytes: i32,
 }
 
 impl Pace {
@@ -93,12 +99,85 @@ impl Pace {
     }
 }
 
-/// One of three, drawn.
-pub(super) fn one_of<T: Copy>(random: &mut Random, all: [T; 3]) -> T {
-    let [first, second, third] = all;
-    match random.below(3) {
-        0 => first,
-        1 => second,
-        _ => third,
+/// The configuration of a seed's nodes.
+#[derive(Clone, Debug)]
+pub(crate) struct Config {
+    pub(crate) setup: Setup,
+    pub(crate) works: Works,
+    pub(crate) min_insync_replicas: i32,
+    /// The initial level of `eligible.leader.replicas.version`.
+    pub(crate) elr_version: i16,
+    /// See [`Pace`] for the next three.
+    pub(crate) lag_max_ms: i64,
+    pub(crate) balance_every_ms: i64,
+    pub(crate) fetch_bytes: i32,
+    /// The topics with `cleanup.policy=compact`.
+    pub(crate) compacted: &'static [&'static str],
+    segment_bytes: u32,
+    has_retention: bool,
+}
+
+impl Config {
+    pub(super) fn draw(
+        nodes: i32,
+        (setup, works, pace): (Setup, Works, Pace),
+        kind: GroupKind,
+        random: &mut Random,
+    ) -> Config {
+        let needs_two = setup.needs_two();
+        Config {
+            setup,
+            works,
+            min_insync_replicas: if random.one_in(3) && !needs_two {
+                1
+            } else {
+                nodes.min(2)
+            },
+            elr_version: if random.one_in(5) && !needs_two { 0 } else { 1 },
+            lag_max_ms: pace.lag_max_ms,
+            balance_every_ms: pace.balance_every_ms,
+            fetch_bytes: pace.fetch_bytes,
+            compacted: match kind {
+                // The witness needs every record to judge an unclean election, and a share group has to deliver every record.
+                _ if setup == Setup::Unclean || !random.one_in(4) => &[],
+                GroupKind::Share => &[CONSUMER_OFFSETS, TRANSACTION_STATE],
+                _ => &[CONSUMER_OFFSETS, TRANSACTION_STATE, DATA],
+            },
+            segment_bytes: u32::try_from(random.between(1_200, 6_000)).unwrap_or(u32::MAX),
+            has_retention: random.one_in(3),
+        }
     }
+
+    /// Whether an unclean election may lose committed records.
+    pub(crate) fn may_lose(&self) -> bool {
+        self.setup == Setup::Unclean
+    }
+
+    /// Segments and indexes fill quickly. Times are by [`log_time`](crate::records::log_time).
+    pub(crate) fn log_of(&self, tp: &TopicPartition) -> Arc<LogConfig> {
+        let (compact, is_internal) = (self.compacted.contains(&&*tp.topic), is_internal(&tp.topic));
+        Arc::new(LogConfig {
+            segment_bytes: self.segment_bytes * if is_internal { 4 } else { 1 },
+            segment_ms: if compact { 30_000 } else { i64::MAX },
+            segment_index_bytes: 240,
+            index_interval_bytes: 300,
+            resume_bytes: 100,
+            cleanup: CleanupPolicy {
+                delete: self.has_retention && !compact && !is_internal,
+                compact,
+            },
+            retention_ms: None,
+            retention_bytes: Some(self.segment_bytes.into()),
+            file_delete_delay_ms: 18_000,
+            min_cleanable_dirty_ratio: 0.0,
+            delete_retention_ms: 60_000,
+            timestamp_after_max_ms: i64::MAX,
+            ..LogConfig::default()
+        })
+    }
+}
+
+/// Draws one of several values.
+pub(super) fn one_of<T: Copy, const N: usize>(random: &mut Random, all: [T; N]) -> T {
+    all[usize::try_from(random.below(N as u64)).unwrap_or(0)]
 }

@@ -3,9 +3,9 @@
 use quorum::Joining;
 use storage::Random;
 
-use super::node::Moment;
 use super::setup::Setup;
-use crate::plant::{Plant, Planted};
+use crate::report::Moment;
+use planted::{Plant, Planted};
 
 /// See the module. Each kind is drawn by itself, so they meet in some seeds, and many have none.
 #[derive(Clone, Copy, Debug, Default)]
@@ -14,6 +14,8 @@ pub(crate) struct Works {
     pub(crate) moves: bool,
     /// Log directories fail, and come back while their processes run.
     pub(crate) disks: bool,
+    /// Replicas move between the log directories of their brokers.
+    pub(crate) dir_moves: bool,
     /// Voters come and go.
     pub(crate) voters: Option<Voting>,
 }
@@ -28,7 +30,7 @@ pub(crate) struct Voting {
 }
 
 impl Works {
-    /// A planted fault is looked for with the works that it needs, and with no others.
+    /// Some planted bugs are looked for with the works that they need.
     pub(super) fn draw(nodes: i32, setup: Setup, planted: Planted, random: &mut Random) -> Works {
         let voting = Voting {
             is_configured: random.one_in(3),
@@ -45,8 +47,7 @@ impl Works {
             // Of two replicas, one that fails is always eligible.
             Some(Plant::ReplacedStaysEligible) => (true, true, false),
             Some(Plant::TwoChangesAtOnce) => (false, false, true),
-            Some(_) => (false, false, false),
-            None => {
+            _ => {
                 let disks = match setup {
                     Setup::NewDisks => !random.one_in(4),
                     Setup::Usual => random.one_in(5),
@@ -58,6 +59,7 @@ impl Works {
         Works {
             moves,
             disks,
+            dir_moves: random.one_in(if disks { 2 } else { 6 }),
             voters: voters.then_some(voting),
         }
     }
@@ -65,7 +67,8 @@ impl Works {
     /// A moment of one of them to lie in wait for, in half of the seeds.
     pub(super) fn moment(self, random: &mut Random) -> Option<Moment> {
         let moments = [
-            self.moves.then_some(Moment::Moved),
+            self.moves.then_some(Moment::Reassigned),
+            self.dir_moves.then_some(Moment::DirChanged),
             self.disks.then_some(Moment::Returned),
             self.voters.map(|_| Moment::VotersChanged),
         ];

@@ -41,7 +41,7 @@ use answer::{appended, failed, has_error, refuse_all, with_ends, with_leaders};
 use copies::{IS_A_COPY, NO_COPY};
 use enlisting::{Answers, JOINING_VERSION, Questions, may_transact, transaction_of};
 use schemas::Checks;
-use sequences::{note_held, note_not_hosted, note_refused, refuse, sequence_of};
+use sequences::{note_held, note_not_hosted, note_refused, refuse};
 
 /// The first version that may carry zstd.
 const ZSTD_VERSION: i16 = 7;
@@ -300,7 +300,7 @@ impl Append {
         match checked {
             Ok((partition, (records, header))) => {
                 let transaction = header.as_ref().and_then(transaction_of);
-                let sequence = header.as_ref().and_then(sequence_of);
+                let sequence = header.as_ref().and_then(Sequence::of);
                 self.note_producer(topic, data.index, partition, sequence);
                 let config = partition.config();
                 if config.is_copy {

@@ -17,23 +17,20 @@ use std::sync::Arc;
 use std::thread::JoinHandle;
 
 use broker_cluster::metadata::Loader;
-use model::Uuid;
+use model::{BrokerId, Uuid};
+use node::PartitionKey as Key;
+use node::directories::Doubts;
 use parking_lot::Mutex;
 use storage::Disk;
 
 use super::Replicas;
 use super::threads::{Stop, join_all, spawn_as};
 use crate::replicas::DiskMonitor;
-use doubts::Doubts;
 use keeper::Keeper;
 pub(super) use mounts::Identity;
 pub(super) use slots::Dirs;
 
-/// A partition: its topic's id and its index.
-type Key = (Uuid, i32);
-
 /// What the keepers share with each other and with the replicas.
-#[derive(Default)]
 pub(super) struct Keepers {
     doubts: Mutex<Doubts>,
     /// Partitions that are to be looked at once more, though the metadata says nothing new of them.
@@ -45,6 +42,16 @@ pub(super) struct Keepers {
 }
 
 impl Keepers {
+    pub(super) fn new(broker: BrokerId) -> Keepers {
+        Keepers {
+            doubts: Mutex::new(Doubts::new(broker)),
+            revisits: Mutex::default(),
+            noting: Mutex::default(),
+            stop: Stop::default(),
+            threads: Mutex::default(),
+        }
+    }
+
     /// Ends the threads: from here on the directories are those that they are.
     pub(super) fn stop(&self) {
         self.stop.call();

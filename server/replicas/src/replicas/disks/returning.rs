@@ -10,11 +10,13 @@ use broker_config::running::Reconfigured as _;
 use broker_config::storage_dirs::{OpenedDir, is_formatted, open_again, open_dir, random_uuid};
 use broker_runtime::descriptors::Descriptors;
 use metadata::Image;
-use model::{Offset, TopicPartition, Uuid};
+use model::{Offset, TopicPartition};
+use node::directories::Found;
+use node::partition_in;
+use scopeguard::{ScopeGuard, guard};
 use storage::{DirLives, FolderKind, LastShutdown, MetaProperties, Shutdown};
 
-use super::doubts::partition_in;
-use super::keeper::{Keeper, SOON};
+use super::keeper::Keeper;
 use super::slots::Slot;
 use super::{Key, mounts};
 use crate::replicas::dir::HostedDir;
@@ -25,9 +27,17 @@ use crate::replicas::{DiskMonitor, OpenReplicas, Replicas};
 /// So often a directory comes back in the life of a process.
 const RETURNS_MAX: usize = 100;
 
-/// A directory whose logs are open, and of which nobody knows yet.
-struct Recovered {
-    dir: Arc<HostedDir>,
+/// Releases a directory that does not get to serve.
+type Unserved = ScopeGuard<Arc<HostedDir>, fn(Arc<HostedDir>)>;
+
+fn release(dir: Arc<HostedDir>) {
+    dir.forget_members();
+    dir.log_dir().release();
+}
+
+/// A directory whose logs are open, and not served yet.
+pub(super) struct Recovered {
+    dir: Unserved,
     topics: Topics,
     /// The replicas that may have less than they had.
     doubtful: Vec<Key>,
@@ -51,24 +61,39 @@ fn as_opened(dir: &HostedDir) -> Option<OpenedDir> {
 }
 
 impl Keeper {
-    /// Whether the directory is back, or why not; `None` when the broker stops.
-    pub(super) fn try_return(&self) -> Option<Result<(), String>> {
-        let opened = match self.open() {
-            Ok(opened) => opened,
-            Err(why) => return Some(Err(why)),
-        };
-        // What is about to be back is not copied from other brokers.
+    /// Opens the directory and recovers its logs.
+    pub(super) fn reopen(&mut self) -> Result<Recovered, String> {
+        let opened = self.open()?;
+        // What is about to be back is not rebuilt from other brokers.
         self.slot.hope();
-        let dir = self.replicas().dirs.first()?.beside(&opened);
-        let returned = match self.recover(&opened, &dir) {
-            Ok(recovered) => self.hand_over(recovered),
-            Err(why) => Some(Err(why)),
-        };
-        if !matches!(returned, Some(Ok(()))) {
-            dir.forget_members();
-            dir.log_dir().release();
+        let first = self
+            .replicas()
+            .dirs
+            .first()
+            .ok_or("this broker has no log directory")?;
+        let dir: Unserved = guard(first.beside(&opened), release);
+        let (topics, doubtful) = self.recover(&opened, &dir)?;
+        Ok(Recovered {
+            dir,
+            topics,
+            doubtful,
+        })
+    }
+
+    /// Serves the recovered logs.
+    pub(super) fn serve(&self, recovered: Recovered) -> Option<Result<(), String>> {
+        let (log_dir, epoch) = (recovered.dir.log_dir(), self.replicas().broker_epoch());
+        // Before any record there is acknowledged.
+        if let Err(error) = log_dir
+            .forget_lacking()
+            .and_then(|()| log_dir.note_lives(epoch, None))
+        {
+            return Some(Err(words(error)));
         }
-        returned
+        let slot = self.slot.clone();
+        self.on_loader(move |monitor| monitor.replicas.adopt(monitor, &slot, recovered))?;
+        self.replicas().take_up_moves();
+        Some(Ok(()))
     }
 
     fn open(&self) -> Result<OpenedDir, String> {
@@ -123,14 +148,9 @@ impl Keeper {
         Ok(())
     }
 
-    /// Up to where a replica had counted in this very directory, if it was in use there since the start.
-    fn counted_in(&self, id: Uuid, key: Key) -> Option<Offset> {
-        let is_same = self.slot.dir().is_some_and(|last| last.id() == id);
-        self.counted.get(&key).copied().filter(|_| is_same)
-    }
-
-    fn recover(&self, opened: &OpenedDir, dir: &Arc<HostedDir>) -> Result<Recovered, String> {
-        let (replicas, image) = (self.replicas(), self.monitor.metadata.image());
+    /// Returns the logs, and the replicas that may have lost records.
+    fn recover(&mut self, opened: &OpenedDir, dir: &Arc<HostedDir>) -> Result<(Topics, Vec<Key>), String> {
+        let (replicas, image) = (self.replicas().clone(), self.monitor.metadata.image());
         self.check_only_copies(opened, &image)?;
         self.slot
             .tell("it is accessible again; log recovery is in progress".to_owned());
@@ -148,28 +168,42 @@ impl Keeper {
         let served: BTreeSet<TopicPartition> = members.map(|it| it.topic_partition().clone()).collect();
         let (topics, repairs) = load_again(&open, opened, dir, served).map_err(words)?;
         let lacking: BTreeSet<Key> = repairs.lacking.into_iter().collect();
-        let mut doubtful = Vec::new();
-        for (topic, index, partition) in image.topics.partitions() {
-            let key = (topic.id, index);
-            let found = topics.partition(topic.id, index);
-            let is_assigned = partition.directory_of(self.monitor.config.node_id) == Some(dir.id());
-            if found.is_none() && (!is_assigned || replicas.partition_by_id(topic.id, index).is_some()) {
-                continue;
-            }
-            let name = TopicPartition::new(topic.name.clone(), index);
-            if !has_all(&name, found, self.counted_in(dir.id(), key))? || lacking.contains(&key) {
-                doubtful.push(key);
-            }
+        let losses = self
+            .outages
+            .recovered(&image, dir.id(), |key| match topics.partition(key.0, key.1) {
+                Some(Hosted::Online(hosted)) => {
+                    let end = hosted.bounds().map_or(Offset::ZERO, |(_, end)| end);
+                    if lacking.contains(&key) {
+                        Found::Damaged(end)
+                    } else {
+                        Found::Log(end)
+                    }
+                }
+                Some(Hosted::Offline) => Found::Unreadable,
+                None if replicas.partition_by_id(key.0, key.1).is_some() => Found::Elsewhere,
+                None => Found::Missing,
+            });
+        let name = |(id, index): Key| format!("{}-{index}", image.topics.by_id(id).map_or("", |it| &it.name));
+        let losses = losses.map_err(|key| {
+            format!(
+                "cannot open the log of {} (see the broker log for the cause); repair it, or delete its directory \
+                 to replicate it from the leader",
+                name(key)
+            )
+        })?;
+        for (key, (end, before)) in losses.iter().filter_map(|loss| Some((loss.key, loss.ends?))) {
+            tracing::error!(
+                "{}: records lost on this replica: log end offset is {end}, but was {before} before its log \
+                 directory failed",
+                name(key)
+            );
         }
+        let doubtful: Vec<Key> = losses.iter().map(|loss| loss.key).collect();
         if !doubtful.is_empty() {
             dir.log_dir().note_lacking(&doubtful).map_err(words)?;
         }
         dir.write_recovery_points().map_err(words)?;
-        Ok(Recovered {
-            dir: dir.clone(),
-            topics,
-            doubtful,
-        })
+        Ok((topics, doubtful))
     }
 
     /// A replica whose folder is missing is made anew, empty, and may then be elected: not where nobody else has its records.
@@ -205,7 +239,7 @@ impl Keeper {
                      the move"
                 ));
             }
-            let had_records = self.counted_in(id, (topic.id, index)) > Some(Offset::ZERO);
+            let had_records = self.outages.reported_end(id, (topic.id, index)) > Some(Offset::ZERO);
             if had_records && !topic_config(image, &self.monitor.config, &topic.name).unclean_election {
                 return Err(format!(
                     "the directory of {name} is missing and the partition has no leader; restore the \
@@ -217,67 +251,12 @@ impl Keeper {
         }
         Ok(())
     }
-
-    /// Waits until nobody counts on what the doubtful replicas had, and has the directory used.
-    fn hand_over(&self, recovered: Recovered) -> Option<Result<(), String>> {
-        let mut waiting = recovered.doubtful.clone();
-        loop {
-            let image = self.monitor.metadata.image();
-            let waits = |key: &Key| {
-                partition_in(&image, *key).is_some_and(|it| !self.replicas().may_have_less(*key, it))
-            };
-            waiting.retain(waits);
-            if waiting.is_empty() {
-                break;
-            }
-            self.slot.tell(format!(
-                "log recovery is complete; waiting for the controller to register that {} of its replicas \
-                 may have lost records (with an Apache Kafka controller, restart this broker)",
-                waiting.len()
-            ));
-            self.pause(SOON)?;
-        }
-        let (log_dir, epoch) = (recovered.dir.log_dir(), self.replicas().broker_epoch());
-        // Before anything can count there.
-        if let Err(error) = log_dir
-            .forget_lacking()
-            .and_then(|()| log_dir.note_lives(epoch, None))
-        {
-            return Some(Err(words(error)));
-        }
-        let slot = self.slot.clone();
-        self.on_loader(move |monitor| monitor.replicas.adopt(monitor, &slot, &recovered))?;
-        self.replicas().take_up_moves();
-        Some(Ok(()))
-    }
-}
-
-/// Whether a replica has all that had counted. An error where one that was served cannot be: the disk is not well yet.
-fn has_all(name: &TopicPartition, found: Option<&Hosted>, counted: Option<Offset>) -> Result<bool, String> {
-    let Some(counted) = counted else { return Ok(false) };
-    let end = match found {
-        Some(Hosted::Online(hosted)) => hosted.bounds().map_or(Offset::ZERO, |(_, end)| end),
-        Some(Hosted::Offline) => {
-            return Err(format!(
-                "cannot open the log of {name} (see the broker log for the cause); repair it, or delete its \
-                 directory to replicate it from the leader"
-            ));
-        }
-        None => Offset::ZERO,
-    };
-    if end < counted {
-        tracing::error!(
-            "{name}: records lost on this replica: log end offset is {end}, but was {counted} before its log \
-             directory failed"
-        );
-    }
-    Ok(end >= counted)
 }
 
 impl Replicas {
     /// Takes a directory into use. On the loader's thread: the metadata may have changed since its logs were opened.
-    fn adopt(&self, monitor: &DiskMonitor, slot: &Slot, recovered: &Recovered) {
-        let (dir, image) = (&recovered.dir, monitor.metadata.image());
+    fn adopt(&self, monitor: &DiskMonitor, slot: &Slot, recovered: Recovered) {
+        let (dir, image) = (&ScopeGuard::into_inner(recovered.dir), monitor.metadata.image());
         dir.count_as_online();
         slot.put_back(dir.clone());
         self.reconfigure(&monitor.running.config());

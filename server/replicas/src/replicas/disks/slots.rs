@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use model::Uuid;
+use node::directories::{self, DirSlot};
 use parking_lot::Mutex;
 
 use crate::replicas::dir::HostedDir;
@@ -19,7 +20,7 @@ pub(in crate::replicas) struct Dirs(Vec<Arc<Slot>>);
 
 /// An entry of `log.dirs`.
 #[derive(Debug, Default)]
-pub(super) struct Slot {
+pub(in crate::replicas) struct Slot {
     pub(super) path: PathBuf,
     first: OnceLock<Box<Turn>>,
     returns: AtomicUsize,
@@ -54,7 +55,7 @@ impl Dirs {
         Dirs(slots)
     }
 
-    pub(super) fn slots(&self) -> &[Arc<Slot>] {
+    pub(in crate::replicas) fn slots(&self) -> &[Arc<Slot>] {
         &self.0
     }
 
@@ -83,25 +84,21 @@ impl Dirs {
 
     /// The ids of all that were in use since the start, and are not.
     pub(in crate::replicas) fn failed(&self) -> Vec<Uuid> {
-        let all = self.0.iter().flat_map(|slot| slot.turns());
-        let mut failed: Vec<Uuid> = all.map(|turn| turn.dir.id()).collect();
-        failed.sort_unstable();
-        failed.dedup();
-        failed.retain(|id| !self.works(*id));
-        failed
+        directories::failed(&self.0)
+    }
+}
+
+impl DirSlot for Slot {
+    fn ids(&self) -> impl Iterator<Item = Uuid> {
+        self.turns().map(|turn| turn.dir.id())
     }
 
-    /// Whether a directory is gone for good: its entry is another directory by now, or was given up, or no entry is left
-    /// that could be it. One that is only out of use may come back with its records.
-    pub(in crate::replicas) fn is_lost(&self, id: Uuid) -> bool {
-        let is_settled = |slot: &Arc<Slot>| slot.works() || slot.is_given_up();
-        let was_there = |slot: &&Arc<Slot>| slot.turns().any(|turn| turn.dir.id() == id);
-        let is_replaced = |slot: &Arc<Slot>| slot.dir().is_some_and(|dir| dir.id() != id);
-        let is_gone = match self.0.iter().find(was_there) {
-            Some(slot) => is_replaced(slot) || slot.is_given_up(),
-            None => self.0.iter().all(is_settled),
-        };
-        is_gone && !self.works(id)
+    fn is_online(&self) -> bool {
+        self.dir().is_some_and(|dir| !dir.is_failed())
+    }
+
+    fn is_given_up(&self) -> bool {
+        self.is_given_up.load(Ordering::Acquire)
     }
 }
 
@@ -114,10 +111,6 @@ impl Slot {
     /// The directory that it is, or was last.
     pub(super) fn dir(&self) -> Option<&Arc<HostedDir>> {
         self.turns().last().map(|turn| &turn.dir)
-    }
-
-    fn works(&self) -> bool {
-        self.dir().is_some_and(|dir| !dir.is_failed())
     }
 
     fn put(&self, dir: Arc<HostedDir>) {
@@ -140,7 +133,7 @@ impl Slot {
 
     /// Why it is out of use and what is being done, if it is.
     pub(super) fn trouble(&self) -> Option<String> {
-        if self.works() {
+        if self.is_online() {
             return None;
         }
         let told = self.trouble.lock().clone();
@@ -156,10 +149,6 @@ impl Slot {
             tracing::warn!("log directory {} is offline: {trouble}", self.path.display());
             *told = Some(trouble);
         }
-    }
-
-    pub(super) fn is_given_up(&self) -> bool {
-        self.is_given_up.load(Ordering::Acquire)
     }
 
     pub(super) fn give_up(&self) {

@@ -1,6 +1,7 @@
 //! Journal, segments and crashes between them.
 
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 use model::{Offset, Uuid};
 use replication::Acks;
@@ -63,8 +64,8 @@ impl Journaling {
             append_value(partition, Acks::Leader, value).unwrap();
         }
         match self.dir().sync_by_journal(&partitions).unwrap() {
-            Journaled::But(others) => others,
-            Journaled::Not => panic!("there is a journal, and room in it"),
+            Some(others) => others,
+            None => panic!("there is a journal, and room in it"),
         }
     }
 
@@ -432,18 +433,21 @@ fn a_journal_is_made_only_where_there_is_room_for_it() {
     let partitions: Vec<_> = (0..6).map(partition).collect();
     let dir = partitions[0].dir();
     let data = fixture.dir.path().join("data");
-    let ask = || matches!(dir.sync_by_journal(&partitions), Ok(Journaled::Not));
+    let ask = || matches!(dir.sync_by_journal(&partitions), Ok(None));
     // There is no file system to have room.
     assert!(!data.exists() && ask());
-    wait_until(|| dir.journal.state.lock().refused.is_some());
+    wait_until(|| dir.journal.state.lock().was_refused());
     assert!(!storage::has_journal(&disk, &data).unwrap());
     assert!(
-        ask() && !dir.journal.state.lock().wanted,
+        ask() && !dir.journal.state.lock().count_round_without(6, steady_ms()),
         "it is not tried at once"
     );
     std::fs::create_dir_all(&data).unwrap();
     assert!(dir.has_room_for(1) && !dir.has_room_for(u64::MAX));
-    dir.journal.state.lock().refused = None;
+    dir.journal
+        .state
+        .lock()
+        .created(None, steady_ms() - node::sync::RETRY_MS - 1);
     assert!(ask());
     wait_until(|| dir.journal.state.lock().journal.is_some());
     assert!(storage::has_journal(&disk, &data).unwrap());
@@ -451,16 +455,13 @@ fn a_journal_is_made_only_where_there_is_room_for_it() {
 
 #[test]
 fn few_partitions_have_a_journal_once_they_are_synced_often() {
-    let (mut state, began) = (State::default(), Instant::now());
-    assert!((0..OFTEN).all(|_| !state.wants_one(FEW, began)));
-    assert!(state.wants_one(1, began + PERIOD / 2));
-    assert!(!state.wants_one(FEW, began + PERIOD), "they are counted anew");
-    assert!(state.wants_one(FEW + 1, began + PERIOD));
     let mut fixture = Fixture::new();
     fixture.topic("orders", 1, &[]);
     let partitions = [fixture.replicas().partition("orders", 0).unwrap()];
     let dir = partitions[0].dir();
-    dir.journal.state.lock().rounds_without = Some((began, OFTEN));
+    for _ in 0..LIMITS.frequent_rounds {
+        assert!(!dir.journal.state.lock().count_round_without(1, steady_ms()));
+    }
     wait_until(|| {
         let _ = dir.sync_by_journal(&partitions).unwrap();
         dir.journal.state.lock().journal.is_some()
@@ -507,15 +508,18 @@ fn retention_goes_on_while_the_journal_is_in_use() {
 #[test]
 fn while_files_are_synced_the_journal_takes_larger_pieces_and_they_are_as_durable() {
     let mut node = Journaling::new();
-    let large = [7; 2 * LARGE as usize];
+    let large = [7; 2 * LIMITS.large_bytes as usize];
     let others = node.append_value_to_all(&large);
     assert_eq!(others.len(), 6, "they are synced by themselves");
     node.dir().sync_files(&others);
     drop(others);
-    node.dir().journal.state.lock().work = Work::SyncingFiles;
+    node.dir().journal.state.lock().activity = Activity::SyncingFiles;
     assert_eq!(node.append_value_to_all(&large).len(), 0);
-    assert_eq!(node.append_value_to_all(&[7; HUGE as usize]).len(), 6);
-    node.dir().journal.state.lock().work = Work::Waiting;
+    assert_eq!(
+        node.append_value_to_all(&[7; LIMITS.huge_bytes as usize]).len(),
+        6
+    );
+    node.dir().journal.state.lock().activity = Activity::Idle;
     assert_eq!(node.ends(), [(Offset(3), Offset(2)); 6]);
     assert_eq!(node.flushed(), [Offset(1); 6]);
     let length = std::fs::metadata(node.segment(0)).unwrap().len() / 4;
@@ -544,9 +548,9 @@ fn what_the_journal_has_begins_no_checkpoint() {
 #[test]
 fn who_begins_a_checkpoint_does_not_wait_for_it_and_little_never_waits_with_much() {
     let node = Journaling::new();
-    let (dir, much) = (node.dir(), [7; HUGE as usize - 1024]);
+    let (dir, much) = (node.dir(), [7; LIMITS.huge_bytes as usize - 1024]);
     // The checkpoint will come soon after another.
-    dir.journal.state.lock().checkpointed = Some(Instant::now() + Duration::from_secs(3_600));
+    dir.journal.state.lock().begin_checkpoint(steady_ms() + 3_600_000);
     // No file is synced until this goes.
     let turn = dir.syncing.lock();
     (0..BYTES / 4096).for_each(|_| node.append_to_all());
@@ -578,29 +582,16 @@ fn who_begins_a_checkpoint_does_not_wait_for_it_and_little_never_waits_with_much
 #[test]
 fn what_is_much_goes_by_its_files_while_a_checkpoint_writes_back() {
     let node = Journaling::new();
-    let (dir, much) = (node.dir(), [7; 2 * LARGE as usize]);
+    let (dir, much) = (node.dir(), [7; 2 * LIMITS.large_bytes as usize]);
     // Nothing is written back, nor synced, until this goes.
     let turn = dir.syncing.lock();
     (0..=BYTES / 4096).for_each(|_| node.append_to_all());
-    wait_until(|| dir.journal.state.lock().work == Work::WritingBack);
+    wait_until(|| dir.journal.state.lock().activity == Activity::WritingBack);
     assert_eq!(node.append_value_to_all(&much).len(), 6, "they go by their files");
     drop(turn);
     wait_until(|| node.flushed()[0] >= Offset(256));
-    wait_until(|| dir.journal.state.lock().work == Work::Waiting);
+    wait_until(|| dir.journal.state.lock().activity == Activity::Idle);
     assert!(!dir.is_failed());
-}
-
-#[test]
-fn a_checkpoint_is_in_haste_when_it_follows_soon_on_another() {
-    let (mut state, began) = (State::default(), Instant::now());
-    let mut begins = |after| state.begins_in_haste(began + after);
-    assert!(!begins(Duration::ZERO));
-    assert!(begins(HASTE / 2));
-    assert!(begins(HASTE));
-    assert!(!begins(2 * HASTE));
-    state.was_awaited = true;
-    assert!(state.begins_in_haste(began + 3 * HASTE));
-    assert!(!state.begins_in_haste(began + 4 * HASTE));
 }
 
 #[test]

@@ -206,7 +206,7 @@ fn change_over(
     }
     let is_offline = partition.with_wakes(woken, |replica, woken| {
         replica.move_to(whole, woken);
-        partition.early.move_with(replica.log());
+        partition.early.lock().move_with(replica.log());
         hold.move_to(target);
         replica.is_offline()
     });

@@ -14,7 +14,8 @@ use coordinator::{CommitOffsets, FetchOffsets, OffsetToCommit, Stability, TopicT
 use model::{LeaderEpoch, Offset, ProducerEpoch};
 
 use super::{GROUP, INPUT};
-use crate::history::{RecordNumber, Violation, must};
+use crate::records::RecordNumber;
+use crate::violation::{Violation, must};
 
 /// Who commits offsets. Each has a group of its own.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -124,6 +125,11 @@ pub(crate) struct Ledger {
 }
 
 impl Ledger {
+    /// The number of partitions with a committed offset.
+    pub(crate) fn committed_partitions(&self) -> usize {
+        self.offsets.len()
+    }
+
     /// A number that no other client has, nor any of the producers without transactions.
     pub(super) fn next_number(&mut self) -> u64 {
         self.last_number += 1;

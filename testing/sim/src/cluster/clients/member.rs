@@ -14,7 +14,7 @@ use super::ledger::{Committer, Session};
 use super::sharer::Sharer;
 use super::{BEAT_MS, CHANGELOG, Client, GROUP, GroupKind, INPUT, Move, SESSION_MS, Scene, classic};
 use crate::cluster::messages::{Answer, OfGroup, Question};
-use crate::history::Violation;
+use crate::violation::Violation;
 
 /// How long it may take to give partitions up: its session ends first.
 const REBALANCE_MS: i32 = 300_000;

@@ -18,8 +18,8 @@ pub(super) use self::member::Member;
 pub(super) use self::transactor::Transactor;
 use super::messages::{Answer, Question};
 use super::witness::Witness;
-use crate::history::Violation;
-use crate::plant::{Plant, Planted};
+use crate::violation::Violation;
+use planted::{Plant, Planted};
 
 /// The group of all members.
 pub(super) const GROUP: &str = "group";

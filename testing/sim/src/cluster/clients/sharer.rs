@@ -9,7 +9,7 @@ use storage::JournalKey;
 
 use super::{Move, Scene};
 use crate::cluster::messages::{Answer, Question};
-use crate::history::Violation;
+use crate::violation::Violation;
 
 /// See the module.
 #[derive(Default)]

@@ -12,13 +12,13 @@ use coordinator::{
     TransactionError, TransactionPartition, TransactionVersion, WriteError,
 };
 use model::{CONSUMER_OFFSETS, ErrorCode, LeaderEpoch, ProducerId, TRANSACTION_STATE, TopicPartition};
+use planted::Plant;
 
 use super::ledger::{Committer, Transaction};
 use super::{Client, Move, Scene};
-use crate::clients::Numbered;
 use crate::cluster::messages::{Answer, OfTransaction, Question, Transactional, Written};
-use crate::history::Violation;
-use crate::plant::{Plant, Planted};
+use crate::records::Numbered;
+use crate::violation::Violation;
 
 /// `transaction.timeout.ms`.
 const TIMEOUT_MS: i32 = 2_000;
@@ -54,11 +54,10 @@ pub(crate) struct Transactor {
     /// The newest coordinator that it has heard of.
     coordinator: LeaderEpoch,
     has_ended: bool,
-    planted: Planted,
 }
 
 impl Transactor {
-    pub(crate) fn new(id: i32, version: TransactionVersion, planted: Planted) -> Transactor {
+    pub(crate) fn new(id: i32, version: TransactionVersion) -> Transactor {
         Transactor {
             id,
             name: format!("copier-{id}").into(),
@@ -71,7 +70,6 @@ impl Transactor {
             has_doubts: false,
             coordinator: LeaderEpoch::NONE,
             has_ended: false,
-            planted,
         }
     }
 
@@ -216,7 +214,7 @@ impl Transactor {
                 }
                 return true;
             }
-            Err(error) if !is_open(error) || self.planted == Some(Plant::ErrorMeansUnwritten) => error,
+            Err(error) if !is_open(error) || Plant::ErrorMeansUnwritten.is_planted() => error,
             // It may have been written all the same.
             Err(_) => return false,
         };

@@ -1,27 +1,28 @@
-//! A node's part in the quorum, and its decisions while it leads it: what `server/cluster/src/controller/host.rs` does.
+//! Drives [`QuorumController`], and passes it the requests that the active controller decides.
 
 use std::path::PathBuf;
 use std::sync::Arc;
 
 use ::controller::{
-    Context, Decision, ElectionType, Mode, Settings, TopicError, TopicReference, alter_partition,
-    assign_replicas_to_dirs, create_topics, delete_topics, elect_leaders, heartbeat, register_broker,
+    Context, Decision, ElectionType, Mode, Settings, TopicError, TopicReference, allocate_producer_ids,
+    alter_partition, assign_replicas_to_dirs, create_partitions, create_topics, delete_topics, elect_leaders,
+    heartbeat, register_broker,
 };
 use metadata::image::ConfigKind;
-use model::{Offset, Uuid};
+use model::{BrokerEpoch, Offset, Uuid};
+use planted::Plant;
 use quorum::raft::{Input, RaftConfig};
 use quorum::{OpenMember, QuorumConfig};
 use quorum_controller::{Happening, QuorumController, Refused, Turn, Undecided, Upkeep};
-use storage::Disk;
+use storage::{Disk, Random};
 use wire::internal::metadata_log::ConfigRecord;
 
 use super::super::messages::Change;
-use super::moving::{plant_in_records, reassign};
+use super::logs::DIR;
+use super::reassigning::{plant_in_records, reassign};
 use super::voting::voter;
 use super::{Alarm, Answer, Flight, Node, Order, Pause, Question, Start, Ticket};
-use crate::halt::{Halt, halt};
-use crate::logs::DIR;
-use crate::plant::{Plant, Planted};
+use crate::violation::{Halt, halt};
 
 /// `broker.session.timeout.ms`.
 pub(super) const SESSION_MS: i64 = 2_000;
@@ -39,7 +40,7 @@ pub(super) fn open(
     start: &mut Start<'_>,
     now_ms: i64,
 ) -> Result<QuorumController, Halt> {
-    let mut opened = OpenMember {
+    let opened = OpenMember {
         disk: disk.clone(),
         log_dir: PathBuf::from(DIR),
         voter: voter(start.key),
@@ -66,9 +67,6 @@ pub(super) fn open(
         return Err(Halt(format!(
             "a metadata log that nothing happened to: {warning}"
         )));
-    }
-    if start.config.planted == Some(Plant::TwoChangesAtOnce) {
-        opened.member.plant_overlapping_changes();
     }
     let settings = Settings {
         min_insync_replicas: start.config.min_insync_replicas,
@@ -124,7 +122,7 @@ impl Node {
 
     /// Decides, if this node does. The answer waits until what it tells of is committed.
     pub(super) fn decide(&mut self, ticket: Ticket, question: Question, now_ms: i64) -> Result<(), Halt> {
-        let (mut random, planted) = (self.logs.entropy.fork(), self.config.planted);
+        let (mut random, id, epoch) = (self.logs.entropy.fork(), self.id, self.epoch);
         let decided = self.quorum.decide(now_ms, |turn| {
             let Turn {
                 context,
@@ -147,32 +145,16 @@ impl Node {
                         Answer::Placed
                     })
                 }
-                Question::Administer(Change::CreateTopics(wanted)) => {
-                    let made = create_topics(&context, &wanted, Mode::Commit, &mut || random.bits());
-                    answer_with(made, |reply| {
-                        let is_there =
-                            |made: &Result<_, TopicError>| matches!(made, Ok(_) | Err(TopicError::Exists(_)));
-                        Answer::Administered(reply.iter().all(|(_, made)| is_there(made)))
+                Question::AllocateProducerIds => {
+                    let block = allocate_producer_ids(&context, id, epoch.unwrap_or(BrokerEpoch(-1)));
+                    answer_with(block, |block| {
+                        block.map_or(Answer::NotController, |it| Answer::ProducerId(it.first))
                     })
                 }
-                Question::Administer(Change::DeleteTopic(name)) => {
-                    let topic = TopicReference {
-                        name: Some(name.into()),
-                        id: Uuid::ZERO,
-                    };
-                    answer_with(delete_topics(&context, &[topic]), |_| Answer::Administered(true))
-                }
-                Question::Administer(Change::Minimum(minimum)) => set_minimum(&context, minimum, planted),
-                Question::Administer(Change::Durability(topic, value)) => set_durability(topic, value),
-                Question::Administer(Change::Reassign(wanted)) => reassign(&context, wanted),
-                Question::Administer(Change::ElectUncleanly(tp)) => {
-                    let elected =
-                        elect_leaders(&context, ElectionType::Unclean, Some(&[(tp.topic, tp.partition)]));
-                    answer_with(elected, |_| Answer::Administered(false))
-                }
+                Question::Administer(change) => administer(&context, change, &mut random),
                 _ => Decision::without_records(Answer::NotController),
             };
-            plant_in_records(planted, &context, &mut decision.records);
+            plant_in_records(&context, &mut decision.records);
             decision
         });
         match decided {
@@ -198,6 +180,38 @@ impl Node {
     }
 }
 
+fn administer(context: &Context<'_>, change: Change, random: &mut Random) -> Decision<Answer> {
+    match change {
+        Change::CreateTopics(wanted) => {
+            let made = create_topics(context, &wanted, Mode::Commit, &mut || random.bits());
+            answer_with(made, |reply| {
+                let is_there =
+                    |made: &Result<_, TopicError>| matches!(made, Ok(_) | Err(TopicError::Exists(_)));
+                Answer::Administered(reply.iter().all(|(_, made)| is_there(made)))
+            })
+        }
+        Change::DeleteTopic(name) => {
+            let topic = TopicReference {
+                name: Some(name.into()),
+                id: Uuid::ZERO,
+            };
+            answer_with(delete_topics(context, &[topic]), |_| Answer::Administered(true))
+        }
+        Change::Minimum(minimum) => set_minimum(context, minimum),
+        Change::Durability(topic, value) => set_durability(topic, value),
+        Change::Reassign(wanted) => reassign(context, wanted),
+        Change::ElectUncleanly(tp) => {
+            let elected = elect_leaders(context, ElectionType::Unclean, Some(&[(tp.topic, tp.partition)]));
+            answer_with(elected, |_| Answer::Administered(false))
+        }
+        Change::CreatePartitions(wanted) => {
+            answer_with(create_partitions(context, &[wanted], Mode::Commit), |_| {
+                Answer::Administered(true)
+            })
+        }
+    }
+}
+
 fn answer_with<R>(decision: Decision<R>, answer: impl FnOnce(R) -> Answer) -> Decision<Answer> {
     Decision {
         records: decision.records,
@@ -219,16 +233,16 @@ fn set_durability(topic: &str, value: &str) -> Decision<Answer> {
 }
 
 /// Another `min.insync.replicas` for all topics, with what it takes along.
-fn set_minimum(context: &Context<'_>, minimum: usize, planted: Planted) -> Decision<Answer> {
+fn set_minimum(context: &Context<'_>, minimum: usize) -> Decision<Answer> {
     let setting = ConfigRecord {
         resource_type: ConfigKind::BROKER.0,
         resource_name: wire::Str::new(),
         name: "min.insync.replicas".into(),
         value: Some(minimum.to_string().into()),
     };
-    let follows = match planted {
-        Some(Plant::KeepEligible) => Ok(Vec::new()),
-        _ => context.follow_min_insync_replicas(std::slice::from_ref(&setting)),
+    let follows = match Plant::KeepEligible.is_planted() {
+        true => Ok(Vec::new()),
+        false => context.follow_min_insync_replicas(std::slice::from_ref(&setting)),
     };
     match follows {
         Ok(follows) => Decision {

@@ -1,369 +1,300 @@
-//! What is followed here: for each leader one round of fetches after the other, and beside them the word that more is
-//! durable; what `server/replicas/src/followers` does.
+//! Drives [`node::follower`], with one fetcher for each leader.
 
 use std::collections::BTreeSet;
 
-use model::{BrokerId, ErrorCode, TopicPartition, Uuid};
-use replication::{
-    Fetch, Fetcher, FollowRefused, FollowerFetch, FollowerPosition, Isolation, Source, ToldEnd,
+use bytes::Bytes;
+use model::{BrokerId, Offset};
+use node::PartitionKey;
+use node::follower::{
+    Applied, Counts, FetchRounds, FetchSettings, FollowedLogs, Follower, FollowerLog, OUTDATED_GRACE_MS,
+    Problem, Report,
 };
-use storage::{FirstBatch, JournalKey};
+use node::truncation::Truncation;
+use replication::{CutRefused, FollowRefused, FollowerPosition, Following, LeadersMarks};
+use storage::EpochEnd;
 
-use super::super::messages::{FetchedPartition, Refused};
+use super::logs::Logs;
 use super::{Alarm, Answer, Flight, Make, Moment, Node, Order, Question};
-use crate::halt::{Halt, halt};
-use crate::logs::{Cut, Logs};
-use crate::plant::Plant;
+use crate::records::log_time;
+use crate::violation::halt;
 
-/// `replica.fetch.wait.max.ms`.
-const FETCH_WAIT_MS: i64 = 500;
-/// `replica.fetch.backoff.ms`.
-const BACKOFF_MS: i64 = 300;
-
-/// What is followed of one leader.
+/// The fetcher for one leader.
 #[derive(Default)]
-pub(super) struct Followed {
-    fetcher: Fetcher<JournalKey>,
-    keys: BTreeSet<JournalKey>,
-    /// A round is under way.
-    is_asking: bool,
-    /// An alarm will go on.
-    pub(super) is_waiting: bool,
-    /// A word about what is durable is under way.
+pub(super) struct Fetcher {
+    rounds: FetchRounds,
+    keys: BTreeSet<PartitionKey>,
+    /// Partitions that were added or removed since the last round began.
+    changed: BTreeSet<PartitionKey>,
+    /// Partitions that were synced since the last report began.
+    synced: BTreeSet<PartitionKey>,
+    state: State,
     is_reporting: bool,
-    /// More is durable of these, and the leader has not heard.
-    durable: BTreeSet<JournalKey>,
-    failures: u32,
 }
 
-/// What is to be done about a partition after its part of an answer.
-enum Next {
-    /// Its log is another one.
-    Changed,
-    Same,
-    PutOff,
+#[derive(Default)]
+enum State {
+    #[default]
+    Ready,
+    /// Until this time or a change.
+    Sleeping(i64),
+    Fetching {
+        may_wait: bool,
+    },
+    /// The fetch is abandoned at this time.
+    Outdated(i64),
+    /// It asks for the leader's offsets of the last of these partitions.
+    OutOfRange(Vec<PartitionKey>),
+}
+
+/// The logs of a node, and the one to which a response is being applied.
+struct Followed<'a> {
+    logs: &'a mut Logs,
+    key: PartitionKey,
+    now_ms: i64,
+}
+
+impl Followed<'_> {
+    fn new(logs: &mut Logs, now_ms: i64) -> Followed<'_> {
+        Followed {
+            logs,
+            key: PartitionKey::default(),
+            now_ms,
+        }
+    }
+}
+
+impl FollowedLogs for Followed<'_> {
+    fn position(&self, key: PartitionKey) -> Option<FollowerPosition> {
+        self.logs.get(key)?.replica.follower_position()
+    }
+
+    fn with_log(
+        &mut self,
+        key: PartitionKey,
+        act: impl FnOnce(&mut dyn FollowerLog) -> Applied,
+    ) -> Option<Applied> {
+        self.key = key;
+        self.logs.failure.is_none().then(|| act(self))
+    }
+
+    fn sync_all(&mut self) {
+        self.logs.failure = self
+            .logs
+            .failure
+            .take()
+            .or_else(|| self.logs.sync_now(self.now_ms).err());
+    }
+
+    fn checkpoint_log_starts(&mut self) {
+        self.logs.failure = self
+            .logs
+            .failure
+            .take()
+            .or_else(|| self.logs.checkpoint_all().err());
+    }
+}
+
+impl FollowerLog for Followed<'_> {
+    fn append(
+        &mut self,
+        asked: (Following, Offset),
+        records: &Bytes,
+        marks: LeadersMarks,
+    ) -> Result<(), FollowRefused> {
+        let wall_ms = log_time(self.now_ms);
+        let appended = self.logs.with(self.key, |it, woken| {
+            it.replica.append_fetched(asked, records, marks, wall_ms, woken)
+        });
+        appended.ok_or(FollowRefused::Overtaken)?.map(drop)
+    }
+
+    fn diverges_at(&self, leaders: EpochEnd) -> Option<Offset> {
+        Some(self.logs.get(self.key)?.replica.diverges_at(leaders))
+    }
+
+    fn truncate(&mut self, asked: (Following, Offset), truncation: Truncation) -> Result<(), CutRefused> {
+        let truncated = self.logs.truncate(self.key, asked, truncation, self.now_ms);
+        if let Err(CutRefused::Log(error)) = &truncated {
+            self.logs.failure = Some(halt(error));
+        }
+        truncated
+    }
+
+    fn lacks_room(&self) -> bool {
+        false
+    }
+
+    fn report(&mut self, _: Following, problem: Problem) {
+        match problem {
+            Problem::Error(_) | Problem::NotAppended(FollowRefused::LaterEpoch { .. }) => {}
+            Problem::Restarts(_) => self.logs.happened.push(Moment::CompactedPast),
+            Problem::NotAppended(refused) => drop(self.logs.failure.get_or_insert(halt(refused))),
+        }
+    }
 }
 
 impl Node {
-    /// Has a partition fetched from its leader, and from nobody else.
-    pub(super) fn assign(&mut self, key: JournalKey, leader: Option<BrokerId>) {
-        for (id, followed) in &mut self.followed {
-            if Some(*id) != leader && followed.keys.remove(&key) {
-                followed.fetcher.remove(&key);
-            }
+    fn fetch_settings(&self) -> FetchSettings {
+        FetchSettings {
+            max_wait_ms: 500,
+            min_bytes: 1,
+            partition_max_bytes: self.config.fetch_bytes,
+            response_max_bytes: i32::MAX,
+            backoff_ms: 300,
         }
+    }
+
+    /// Has a partition fetched from this leader and no other.
+    pub(super) fn follow(&mut self, key: PartitionKey, leader: Option<BrokerId>, now_ms: i64) {
         if let Some(leader) = leader {
-            let followed = self.followed.entry(leader).or_default();
-            followed.fetcher.add(key.clone());
-            followed.keys.insert(key);
+            self.fetchers.entry(leader).or_default().keys.insert(key);
         }
-    }
-
-    pub(super) fn follow_no_more(&mut self, topic: Uuid) {
-        for followed in self.followed.values_mut() {
-            for key in followed.keys.extract_if(.., |key| key.topic_id == topic) {
-                followed.fetcher.remove(&key);
+        let position = self.logs.get(key).and_then(|it| it.replica.follower_position());
+        for (id, fetcher) in self.fetchers.iter_mut().filter(|(_, it)| it.keys.contains(&key)) {
+            fetcher.changed.insert(key);
+            if Some(*id) != leader {
+                fetcher.keys.remove(&key);
             }
-        }
-    }
-
-    /// Begins the rounds that can begin.
-    pub(super) fn fetch_on(&mut self, now_ms: i64) -> Result<(), Halt> {
-        let is_free = |it: &Followed| !(it.is_asking || it.is_waiting || it.keys.is_empty());
-        let has_news = |it: &Followed| !(it.is_reporting || it.durable.is_empty());
-        let due = self.followed.iter().filter(|(_, it)| is_free(it) || has_news(it));
-        for leader in due.map(|(leader, _)| *leader).collect::<Vec<_>>() {
-            self.report(leader);
-            let Some(followed) = self.followed.get_mut(&leader) else {
-                continue;
-            };
-            if followed.is_asking || followed.is_waiting {
-                continue;
-            }
-            if !followed.fetcher.has_work(now_ms) {
-                if let Some(due_ms) = followed.fetcher.next_due_ms() {
-                    followed.is_waiting = true;
-                    self.wake_after(Alarm::Fetch(leader), due_ms.saturating_sub(now_ms).max(1));
+            match fetcher.state {
+                State::Sleeping(_) => fetcher.state = State::Ready,
+                State::Fetching { may_wait: true }
+                    if Some(*id) == leader && fetcher.rounds.is_outdated_by(key, position) =>
+                {
+                    fetcher.state = State::Outdated(now_ms + OUTDATED_GRACE_MS);
+                    self.orders
+                        .push(Order::wake_after(Alarm::Fetch(*id), OUTDATED_GRACE_MS));
                 }
-                continue;
+                _ => {}
             }
-            followed.is_asking = true;
-            self.begin_round(leader)?;
         }
-        Ok(())
     }
 
-    /// Whether a leader knows how much of a log is durable when it is told. Apache Kafka's takes the offset asked from for what
-    /// is kept here.
-    fn knows_durable_end(&self, leader: BrokerId) -> bool {
-        let registered = self.image.cluster.broker(leader);
-        registered.is_some_and(|leader| leader.tells_durable_end()) && self.make == Make::Own
-    }
-
-    fn begin_round(&mut self, leader: BrokerId) -> Result<(), Halt> {
-        let knows_durable_end = self.knows_durable_end(leader);
-        let Some(followed) = self.followed.get_mut(&leader) else {
-            return Ok(());
+    pub(super) fn fetch_alarm(&mut self, leader: BrokerId, now_ms: i64) {
+        let Some(fetcher) = self.fetchers.get_mut(&leader) else {
+            return;
         };
-        let logs = &mut self.logs;
-        if !knows_durable_end && !logs.counts_cache && self.config.planted != Some(Plant::AskFromLogEnd) {
-            let keys = followed.keys.iter().map(|key| key.topic_partition.clone());
-            logs.sync_now(&keys.collect::<Vec<_>>())?;
+        match fetcher.state {
+            State::Sleeping(until_ms) if until_ms <= now_ms => fetcher.state = State::Ready,
+            State::Outdated(at_ms) if at_ms <= now_ms => {
+                fetcher.rounds.abandoned();
+                fetcher.state = State::Ready;
+                self.orders.extend([
+                    Order::Abandon(Flight::Fetch(leader)),
+                    Order::Happened(Moment::FetchAbandoned),
+                ]);
+            }
+            _ => {}
         }
-        let round = followed.fetcher.begin_round(|key| {
-            let hosted = logs.partitions.get(&key.topic_partition)?;
-            hosted.replica.follower_position()
-        });
-        let partitions = round.named.into_iter().map(|(key, position)| {
-            let counted = Some(position.counted_end).filter(|_| knows_durable_end);
-            let asked = self.fetch_of(&position, ToldEnd::Log(counted));
-            (key, asked)
-        });
-        let question = Question::Fetch {
-            partitions: partitions.collect(),
-            max_wait_ms: FETCH_WAIT_MS,
-        };
-        self.orders
-            .push(Order::Ask(leader, Flight::Fetch(leader), question));
-        Ok(())
     }
 
-    fn fetch_of(&self, position: &FollowerPosition, end: ToldEnd) -> FollowerFetch {
-        let (offset, last_fetched_epoch, max_bytes) = match end {
-            ToldEnd::Log(_) => (
-                position.log_end_offset,
-                position.last_epoch,
-                self.config.fetch_bytes,
-            ),
-            ToldEnd::Durable => (position.counted_end, position.last_counted_epoch, 0),
-        };
-        FollowerFetch {
-            follower: self.id,
-            broker_epoch: self.epoch,
-            end,
-            log_start_offset: position.log_start_offset,
-            fetch: Fetch {
-                offset,
-                max_bytes,
-                first_batch: match end {
-                    ToldEnd::Log(_) => FirstBatch::Whole,
-                    ToldEnd::Durable => FirstBatch::Limited,
-                },
-                isolation: Isolation::LogEnd,
-                source: Source::Leader,
-                current_leader_epoch: Some(position.following.leader_epoch),
-                last_fetched_epoch,
+    /// Sends the reports and fetches that are due.
+    pub(super) fn fetch(&mut self, now_ms: i64) {
+        let (settings, follower) = (
+            self.fetch_settings(),
+            Follower {
+                id: self.id,
+                epoch: self.epoch,
             },
-        }
-    }
-
-    /// More of some partitions is durable: their leaders wait for that.
-    pub(super) fn became_durable(&mut self, partitions: &[TopicPartition]) {
-        for followed in self.followed.values_mut() {
-            let keys = followed.keys.iter();
-            let durable = keys
-                .filter(|key| partitions.contains(&key.topic_partition))
-                .cloned();
-            followed.durable.extend(durable);
-        }
-    }
-
-    /// Tells a leader of finished syncs, one request at a time.
-    fn report(&mut self, leader: BrokerId) {
-        if !self.knows_durable_end(leader) {
-            return;
-        }
-        let Some(followed) = self.followed.get_mut(&leader).filter(|it| !it.is_reporting) else {
-            return;
-        };
-        let durable = std::mem::take(&mut followed.durable);
-        let logs = &self.logs;
-        let news = durable.into_iter().filter_map(|key| {
-            let position = logs
-                .partitions
-                .get(&key.topic_partition)?
-                .replica
-                .follower_position()?;
-            let said = followed
-                .fetcher
-                .said(&key)
-                .filter(|said| said.following == position.following)?;
-            (position.counted_end > said.counted_end).then_some((key, position))
-        });
-        let news: Vec<_> = news.collect();
-        if news.is_empty() {
-            return;
-        }
-        followed.is_reporting = true;
-        let partitions = news.iter().map(|(key, position)| {
-            let asked = self.fetch_of(position, ToldEnd::Durable);
-            (key.clone(), asked)
-        });
-        let question = Question::Fetch {
-            partitions: partitions.collect(),
-            max_wait_ms: 0,
-        };
-        self.orders
-            .push(Order::Ask(leader, Flight::Report(leader, news), question));
-    }
-
-    pub(super) fn reported(
-        &mut self,
-        leader: BrokerId,
-        told: &[(JournalKey, FollowerPosition)],
-        answer: Option<Answer>,
-    ) {
-        let found = match answer {
-            Some(Answer::Fetched(found)) => found,
-            _ => Vec::new(),
-        };
-        let is_counted = |found: &FetchedPartition| found.diverging.is_none();
-        let counted: BTreeSet<JournalKey> = found
-            .into_iter()
-            .filter(|(_, found)| found.as_ref().is_ok_and(is_counted))
-            .map(|(key, _)| key)
-            .collect();
-        let Some(followed) = self.followed.get_mut(&leader) else {
-            return;
-        };
-        followed.is_reporting = false;
-        for (key, position) in told {
-            match counted.contains(key) {
-                true => followed.fetcher.said_durable(key, position),
-                // The next fetch says it.
-                false => followed.fetcher.changed(key),
-            }
-        }
-    }
-
-    pub(super) fn take_fetched(
-        &mut self,
-        leader: BrokerId,
-        answer: Option<Answer>,
-        now_ms: i64,
-    ) -> Result<(), Halt> {
-        let Some(followed) = self.followed.get_mut(&leader) else {
-            return Ok(());
-        };
-        followed.is_asking = false;
-        let Some(Answer::Fetched(found)) = answer else {
-            followed.fetcher.lost_session();
-            followed.is_waiting = true;
-            let wait_ms = 20i64
-                .saturating_mul(1 << followed.failures.min(10))
-                .min(BACKOFF_MS);
-            followed.failures += 1;
-            self.wake_after(Alarm::Fetch(leader), wait_ms);
-            return Ok(());
-        };
-        followed.failures = 0;
-        followed.fetcher.answered(0);
-        for (key, found) in found {
-            let said = self
-                .followed
-                .get(&leader)
-                .and_then(|it| it.fetcher.said(&key))
-                .copied();
-            // It may be fetched no longer, or have been put off meanwhile.
-            let Some(said) = said else { continue };
-            let next = self.judge(&key.topic_partition, &said, found, now_ms)?;
-            let Some(followed) = self.followed.get_mut(&leader) else {
-                continue;
+        );
+        let synced = std::mem::take(&mut self.logs.synced);
+        let mut logs = Followed::new(&mut self.logs, now_ms);
+        for (&leader, fetcher) in &mut self.fetchers {
+            fetcher
+                .synced
+                .extend(synced.iter().filter(|key| fetcher.keys.contains(key)));
+            let counts = || {
+                let registered = self
+                    .image
+                    .cluster
+                    .broker(leader)
+                    .filter(|_| self.make == Make::Own);
+                registered.map_or(Counts::FetchOffset, Counts::of)
             };
-            match next {
-                Next::Changed => {
-                    followed.fetcher.succeeded(&key);
-                    followed.fetcher.changed(&key);
-                }
-                Next::Same => followed.fetcher.succeeded(&key),
-                Next::PutOff => followed.fetcher.put_off(&key, now_ms, BACKOFF_MS),
-            }
-        }
-        Ok(())
-    }
-
-    /// Brings one part of an answer to its log. `said` is what was asked.
-    fn judge(
-        &mut self,
-        tp: &TopicPartition,
-        said: &FollowerPosition,
-        found: Result<FetchedPartition, Refused>,
-        now_ms: i64,
-    ) -> Result<Next, Halt> {
-        let Logs {
-            partitions, woken, ..
-        } = &mut self.logs;
-        let Some(hosted) = partitions.get_mut(tp) else {
-            return Ok(Next::Same);
-        };
-        let replica = &mut hosted.replica;
-        match found {
-            Ok(found) => {
-                if let Some(leaders) = found.diverging {
-                    let cut = match self.config.planted {
-                        Some(Plant::CompareOnce) => leaders.end_offset.min(replica.log().log_end_offset()),
-                        _ => replica.diverges_at(leaders),
-                    };
-                    let cut = Cut::At(cut);
-                    return self.cut(tp, cut, now_ms);
-                }
-                let asked = (said.following, said.log_end_offset);
-                let appended = replica.append_fetched(asked, &found.records, found.marks, now_ms, woken);
-                match appended {
-                    Err(FollowRefused::InsideOfBatch(base)) if base != said.log_end_offset => {
-                        self.cut(tp, Cut::RestartAt(base), now_ms)?;
-                        let from_there = FollowerPosition {
-                            log_end_offset: base,
-                            ..*said
-                        };
-                        self.judge(tp, &from_there, Ok(found), now_ms)
-                    }
-                    Ok(_) if found.records.is_empty() => Ok(Next::Same),
-                    Ok(_) | Err(FollowRefused::Overtaken) => Ok(Next::Changed),
-                    Err(FollowRefused::EmptyEpoch { .. }) => {
-                        self.cut(tp, Cut::At(said.log_end_offset), now_ms)
-                    }
-                    Err(FollowRefused::Uncompared(start) | FollowRefused::CompactedPast(start)) => {
-                        self.cut(tp, Cut::RestartAt(start), now_ms)
-                    }
-                    Err(refused) => Err(halt(refused)),
+            if !fetcher.is_reporting && !fetcher.synced.is_empty() {
+                let synced = std::mem::take(&mut fetcher.synced);
+                if let Some((report, request)) =
+                    fetcher.rounds.begin_report(follower, counts(), synced, &logs)
+                {
+                    fetcher.is_reporting = true;
+                    self.orders.push(Order::Ask(
+                        leader,
+                        Flight::Report(leader, report),
+                        Question::Fetch(request),
+                    ));
                 }
             }
-            // Rule 70: the log ends behind the leader's, or before its start.
-            Err(Refused {
-                code: ErrorCode::OffsetOutOfRange,
-                start,
-                end,
-            }) => match replica.log().log_end_offset() {
-                own if end < own => self.cut(tp, Cut::At(end), now_ms),
-                own if start > own => self.cut(tp, Cut::RestartAt(start), now_ms),
-                _ => Ok(Next::PutOff),
-            },
-            Err(_) => Ok(Next::PutOff),
+            let State::Ready = fetcher.state else { continue };
+            for key in std::mem::take(&mut fetcher.changed) {
+                match fetcher.keys.contains(&key) {
+                    true => fetcher.rounds.session.add(key),
+                    false => fetcher.rounds.session.remove(&key),
+                }
+            }
+            if fetcher.rounds.session.has_work(now_ms) {
+                let mut request = fetcher.rounds.begin(follower, counts(), &settings, &mut logs);
+                request.max_wait_ms = request.max_wait_ms.min(fetcher.rounds.max_wait_ms(now_ms));
+                fetcher.state = State::Fetching {
+                    may_wait: request.max_wait_ms > 0,
+                };
+                self.orders.push(Order::Ask(
+                    leader,
+                    Flight::Fetch(leader),
+                    Question::Fetch(request),
+                ));
+            } else {
+                let due_ms = fetcher.rounds.session.next_due_ms();
+                fetcher.state = State::Sleeping(due_ms.unwrap_or(i64::MAX));
+                self.orders
+                    .extend(due_ms.map(|due_ms| Order::wake_after(Alarm::Fetch(leader), due_ms - now_ms)));
+            }
         }
     }
 
-    fn cut(&mut self, tp: &TopicPartition, cut: Cut, now_ms: i64) -> Result<Next, Halt> {
-        let is_led = |node: &Node| {
-            node.logs
-                .partitions
-                .get(tp)
-                .is_some_and(|it| it.replica.is_leader())
+    pub(super) fn reported(&mut self, leader: BrokerId, report: &Report, answer: Option<Answer>) {
+        let Some(fetcher) = self.fetchers.get_mut(&leader) else {
+            return;
         };
-        if is_led(self) {
-            return Ok(Next::PutOff);
+        fetcher.is_reporting = false;
+        match &answer {
+            Some(Answer::Fetched(response)) => fetcher.rounds.end_report(report, Some(response)),
+            _ => fetcher.rounds.end_report(report, None),
         }
-        let cuts = self.logs.cuts;
-        let lost = self.logs.cut(tp, cut, now_ms)?;
-        if self.logs.cuts > cuts {
-            self.orders.push(Order::Happened(Moment::Cut));
-        }
-        match lost.filter(|_| !self.logs.may_lose) {
-            Some(loss) => Err(Halt(format!(
-                "{tp}: committed up to {}, and cut at {}",
-                loss.committed, loss.end
-            ))),
-            None => Ok(Next::Changed),
+    }
+
+    /// The response to a fetch, or to the request for a leader's offsets.
+    pub(super) fn fetched(&mut self, leader: BrokerId, answer: Option<Answer>, now_ms: i64) {
+        let settings = self.fetch_settings();
+        let Some(fetcher) = self.fetchers.get_mut(&leader) else {
+            return;
+        };
+        let (rounds, mut logs) = (&mut fetcher.rounds, Followed::new(&mut self.logs, now_ms));
+        let out_of_range = match (std::mem::take(&mut fetcher.state), answer) {
+            (State::OutOfRange(mut keys), answer) => {
+                let bounds = match answer {
+                    Some(Answer::Bounds(start, end)) => Some((start, end)),
+                    _ => None,
+                };
+                keys.pop()
+                    .inspect(|key| rounds.resolve_out_of_range(*key, bounds, &settings, &mut logs, now_ms));
+                keys
+            }
+            (_, Some(Answer::Fetched(response))) => rounds
+                .apply_response(response, &settings, &mut logs, now_ms)
+                .unwrap_or_default(),
+            _ => {
+                let (_, backoff_ms) = rounds.failed(&settings);
+                fetcher.state = State::Sleeping(now_ms + backoff_ms);
+                return self.wake_after(Alarm::Fetch(leader), backoff_ms);
+            }
+        };
+        if let Some((key, sent)) = out_of_range
+            .last()
+            .and_then(|key| Some((*key, rounds.session.said(key)?)))
+        {
+            let question = Question::Bounds(key, sent.following.leader_epoch);
+            self.orders
+                .push(Order::Ask(leader, Flight::Fetch(leader), question));
+            fetcher.state = State::OutOfRange(out_of_range);
         }
     }
 }

@@ -1,75 +1,112 @@
-//! What is led here: produces, fetches of followers and of clients, and proposals of in-sync sets.
+//! Passes the requests that a leader gets to its [`Replica`], and its ISR changes to the controller.
 
 use ::controller::ProposedPartition;
 use bytes::Bytes;
 use metadata::image::LeaderRecovery;
-use model::{BrokerEpoch, BrokerId, ErrorCode, Offset, TopicPartition};
+use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
+use node::PartitionKey;
+use node::sequences::{Sequence, is_retriable};
+use planted::Plant;
 use replication::{
-    Acks, AskAgain, Fetch, FetchRefused, Fetched, FollowerFetch, InSyncProposal, Isolation, LeadersMarks,
+    Acks, AppendRefused, AskAgain, Fetch, FetchRefused, FollowerFetch, InSyncProposal, Isolation,
     ProduceOutcome, ProposalAnswer, Replica, Source, ToldEnd,
 };
-use storage::{AbortedTransaction, FirstBatch, JournalKey, Origin};
+use storage::{AbortedTransaction, AppendError, FirstBatch, Origin};
+use wire::messages::fetch::{
+    FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
+};
+use wire::records::BatchHeader;
 
-use super::super::messages::{FetchedPartition, Refused};
-use super::{ANY_PROCESS, Alarm, Answer, Flight, Make, Moment, Node, Order, Question, Stage, Ticket};
-use crate::halt::{Halt, halt};
-use crate::logs::Logs;
-use crate::plant::{Plant, Planted};
+use super::logs::Hosted;
+use super::{ANY_PROCESS, Alarm, Answer, Flight, Make, Moment, Node, Order, Question, Ticket};
+use crate::records::log_time;
+use crate::violation::{Halt, halt};
 
-/// When proposals that were refused are looked at again.
+/// The pause before a refused or unanswered ISR change is sent again.
 const RETRY_MS: i64 = 500;
-/// The most of an answer to a reader.
+/// The size of a consumer's fetch.
 const READ_BYTES: usize = 4_096;
 
-/// A follower's fetch that found nothing new.
-pub(super) struct Parked {
-    partitions: Vec<(JournalKey, FollowerFetch)>,
-}
+impl Hosted {
+    /// The base sequence of a refused batch that this one would overtake.
+    fn overtaken(&mut self, batch: Sequence, now_ms: i64) -> Option<i32> {
+        let earlier = self.refused.earlier(batch, now_ms);
+        earlier.filter(|_| self.replica.log().producer_epoch(batch.producer_id).is_none())
+    }
 
-type Found = Vec<(JournalKey, Result<FetchedPartition, Refused>)>;
+    fn note_refused(&mut self, batch: Sequence, now_ms: i64) {
+        if self.overtaken(batch, now_ms).is_none() {
+            self.refused.note(batch, now_ms);
+        }
+    }
+}
 
 impl Node {
     pub(super) fn produce(
         &mut self,
         ticket: Ticket,
-        (key, origin, acks): (&JournalKey, Origin, Acks),
+        (key, origin, acks): (PartitionKey, Origin, Acks),
         batch: &Bytes,
         now_ms: i64,
     ) {
-        let Logs {
-            partitions, woken, ..
-        } = &mut self.logs;
-        let hosted = partitions.get_mut(&key.topic_partition);
-        let Some(hosted) = hosted.filter(|hosted| hosted.topic_id == key.topic_id) else {
-            return self.answer(ticket, Answer::Produced(Err(ErrorCode::UnknownTopicId)));
-        };
-        match hosted.replica.append(batch, origin, acks, now_ms, woken) {
-            Ok(accepted) if accepted.committed || acks != Acks::All => {
-                self.answer(ticket, Answer::Produced(Ok(accepted.appended.first_offset)));
+        let sequence = BatchHeader::parse(batch)
+            .ok()
+            .and_then(|header| Sequence::of(&header));
+        let sequence = sequence.filter(|_| origin == Origin::Client);
+        let hash = u128::from_be_bytes(key.0.0) as u64 ^ key.1.unsigned_abs() as u64;
+        // What seems to be missing may be at a newer leader.
+        let may_be_deposed =
+            self.may_be_fenced(now_ms) || self.to_load.iter().any(|it| !it.delta.topics.is_empty());
+        let (unhosted, orders) = (&mut self.unhosted_batches, &mut self.orders);
+        let result = self.logs.with(key, |hosted, woken| {
+            let earlier = sequence.and_then(|it| unhosted.take(hash, it.producer_id, now_ms));
+            earlier
+                .into_iter()
+                .flatten()
+                .for_each(|batch| hosted.note_refused(batch, now_ms));
+            if sequence.is_some_and(|batch| hosted.overtaken(batch, now_ms).is_some()) {
+                orders.push(Order::Happened(Moment::BatchHeldBack));
+                return Err(ErrorCode::NotEnoughReplicas);
             }
-            Ok(accepted) => {
-                self.produces.insert(ticket, accepted.appended.first_offset);
-                hosted.replica.park_produce(accepted.required, ticket);
-            }
-            Err(refused) => {
-                let code = match refused.code() {
-                    // As the broker says it: what seems to be missing may be at a leader that this one has not heard of.
-                    ErrorCode::OutOfOrderSequenceNumber if self.may_be_deposed(now_ms) => {
-                        ErrorCode::NotLeaderOrFollower
-                    }
-                    code => code,
-                };
-                self.answer(ticket, Answer::Produced(Err(code)));
+            let refused = match hosted
+                .replica
+                .append(batch, origin, acks, log_time(now_ms), woken)
+            {
+                Ok(accepted) if accepted.committed || acks != Acks::All => {
+                    return Ok((accepted.appended.first_offset, false));
+                }
+                Ok(accepted) => {
+                    hosted.replica.park_produce(accepted.required, ticket);
+                    return Ok((accepted.appended.first_offset, true));
+                }
+                Err(refused) => refused,
+            };
+            sequence
+                .filter(|_| is_retriable(&refused))
+                .inspect(|batch| hosted.note_refused(*batch, now_ms));
+            Err(match (&refused, sequence) {
+                (AppendRefused::Log(AppendError::OutOfOrderSequence { .. }), _) if may_be_deposed => {
+                    ErrorCode::NotLeaderOrFollower
+                }
+                (AppendRefused::Log(AppendError::OutOfOrderSequence { expected, .. }), Some(batch))
+                    if hosted.refused.explains_gap(batch, *expected, now_ms) =>
+                {
+                    ErrorCode::NotEnoughReplicas
+                }
+                _ => refused.code(),
+            })
+        });
+        match result {
+            Some(Ok((first, true))) => drop(self.produces.insert(ticket, first)),
+            Some(result) => self.answer(ticket, Answer::Produced(result.map(|(first, _)| first))),
+            None => {
+                sequence.inspect(|batch| self.unhosted_batches.note(hash, *batch, now_ms));
+                self.answer(ticket, Answer::Produced(Err(ErrorCode::UnknownTopicId)));
             }
         }
     }
 
-    /// Whether its session has ended, or partitions have changed in a way that it has yet to act on.
-    fn may_be_deposed(&self, now_ms: i64) -> bool {
-        self.session_end_ms <= now_ms || self.to_load.iter().any(|it| !it.delta.topics.is_empty())
-    }
-
-    /// A produce that waited has ended.
+    /// A delayed produce has completed.
     pub(super) fn produced(&mut self, ticket: Ticket, outcome: ProduceOutcome) {
         let Some(first) = self.produces.remove(&ticket) else {
             return;
@@ -85,7 +122,7 @@ impl Node {
         self.answer(ticket, Answer::Produced(answer));
     }
 
-    /// Reads as a consumer, which may ask any replica; `None` where it is refused.
+    /// Fetches as a consumer, which may ask any replica; `None` if that is refused.
     pub(crate) fn read(
         &self,
         tp: &TopicPartition,
@@ -96,9 +133,10 @@ impl Node {
             offset,
             max_bytes: READ_BYTES,
             first_batch: FirstBatch::Whole,
-            isolation: match self.has(Plant::ServeToLogEnd) {
-                true => Isolation::LogEnd,
-                false => isolation,
+            isolation: if Plant::ServeToLogEnd.is_planted() {
+                Isolation::LogEnd
+            } else {
+                isolation
             },
             source: Source::AnyReplica,
             current_leader_epoch: None,
@@ -111,169 +149,161 @@ impl Node {
         ))
     }
 
-    /// A follower fetches, or tells what of its log is durable.
-    pub(super) fn fetched_by_follower(
-        &mut self,
-        ticket: Ticket,
-        partitions: Vec<(JournalKey, FollowerFetch)>,
-        max_wait_ms: i64,
-    ) -> Result<(), Halt> {
-        let found = self.look_up(&partitions)?;
-        let has_news = found.iter().any(|(_, found)| match found {
-            Ok(found) => !found.records.is_empty() || found.diverging.is_some(),
-            Err(_) => true,
-        });
-        if has_news || max_wait_ms == 0 || !self.watch(ticket, &partitions) {
-            self.answer(ticket, Answer::Fetched(found));
-            return Ok(());
-        }
-        self.parked.insert(ticket, Parked { partitions });
-        self.wake_after(Alarm::Unpark(ticket), max_wait_ms);
-        Ok(())
-    }
-
-    /// Waits for anything new in the logs that a follower asks for. `false` where one cannot be waited for.
-    fn watch(&mut self, ticket: Ticket, partitions: &[(JournalKey, FollowerFetch)]) -> bool {
-        partitions.iter().all(|(key, asked)| {
-            let hosted = self.logs.partitions.get_mut(&key.topic_partition);
-            hosted.is_some_and(|hosted| {
-                let fetch = Fetch {
-                    max_bytes: 0,
-                    ..asked.fetch
-                };
-                let seen = hosted.replica.fetch(&fetch).map(|fetched| fetched.seen);
-                seen.is_ok_and(|seen| {
-                    hosted
-                        .replica
-                        .watch(&seen, Isolation::LogEnd, 1, ticket)
-                        .is_some()
-                })
-            })
+    /// A follower asks for the log start and end offsets.
+    pub(super) fn bounds(&self, key: PartitionKey, epoch: LeaderEpoch) -> Answer {
+        let led = self
+            .logs
+            .get(key)
+            .filter(|it| it.replica.leader_epoch() == Some(epoch));
+        let log = led.map(|hosted| hosted.replica.log());
+        log.map_or(Answer::Elsewhere, |log| {
+            Answer::Bounds(log.log_start_offset(), log.log_end_offset())
         })
     }
 
-    /// Something is new, or the time is up: a fetch that waits is answered.
-    pub(super) fn unpark(&mut self, ticket: Ticket) -> Result<(), Halt> {
-        if let Some(parked) = self.parked.remove(&ticket) {
-            let found = self.look_up(&parked.partitions)?;
-            self.answer(ticket, Answer::Fetched(found));
+    /// Responds to a follower's fetch, or delays it until there is something new.
+    pub(super) fn serve_fetch(
+        &mut self,
+        ticket: Ticket,
+        request: FetchRequest,
+        max_wait_ms: i32,
+    ) -> Result<(), Halt> {
+        let (mut response, mut may_wait) = (FetchResponse::default(), max_wait_ms > 0);
+        for topic in &request.topics {
+            let mut partitions = Vec::new();
+            for asked in &topic.partitions {
+                let fetch = follower_fetch(&request, asked, self.make);
+                let read = self
+                    .logs
+                    .with((topic.topic_id, asked.partition), |hosted, woken| {
+                        let fetch = planted_fetch(&hosted.replica, fetch);
+                        let fetched = hosted.replica.plan_follower_fetch(&fetch, woken)?.read()?;
+                        hosted.joins.fetched(&fetch, &fetched);
+                        may_wait = may_wait
+                            && fetched.caught_up
+                            && hosted
+                                .replica
+                                .watch(&fetched.seen, Isolation::LogEnd, 1, ticket)
+                                .is_some();
+                        Ok(fetched)
+                    });
+                let mut data = PartitionData {
+                    partition_index: asked.partition,
+                    ..PartitionData::default()
+                };
+                match read {
+                    None => data.error_code = ErrorCode::UnknownTopicId.code(),
+                    Some(Err(FetchRefused::Log(error))) => return Err(halt(error)),
+                    Some(Err(refused)) => data.error_code = refused.code().code(),
+                    Some(Ok(fetched)) => {
+                        (data.high_watermark, data.log_start_offset) =
+                            (fetched.seen.high_watermark.0, fetched.seen.log_start_offset.0);
+                        if let Some(end) = fetched.diverging {
+                            (data.diverging_epoch.epoch, data.diverging_epoch.end_offset) =
+                                (end.leader_epoch.0, end.end_offset.0);
+                        }
+                        data.records = Some(fetched.records);
+                    }
+                }
+                may_wait &= data.error_code == 0;
+                partitions.push(data);
+            }
+            response.responses.push(FetchableTopicResponse {
+                topic_id: topic.topic_id,
+                partitions,
+                ..FetchableTopicResponse::default()
+            });
+        }
+        match may_wait {
+            true => {
+                self.delayed_fetches.insert(ticket, request);
+                self.wake_after(Alarm::Unpark(ticket), max_wait_ms.into());
+            }
+            false => self.answer(ticket, Answer::Fetched(response)),
         }
         Ok(())
     }
 
-    fn look_up(&mut self, partitions: &[(JournalKey, FollowerFetch)]) -> Result<Found, Halt> {
-        let mut found = Found::new();
-        for (key, asked) in partitions {
-            let Logs {
-                partitions, woken, ..
-            } = &mut self.logs;
-            let hosted = partitions.get_mut(&key.topic_partition);
-            let Some(hosted) = hosted.filter(|hosted| hosted.topic_id == key.topic_id) else {
-                let refused = Refused {
-                    code: ErrorCode::UnknownTopicId,
-                    start: Offset::NONE,
-                    end: Offset::NONE,
-                };
-                found.push((key.clone(), Err(refused)));
-                continue;
-            };
-            let mut asked = planted_fetch(self.config.planted, &hosted.replica, *asked);
-            if self.make == Make::Kafka && matches!(asked.end, ToldEnd::Log(_)) {
-                // It knows no other end.
-                asked.end = ToldEnd::Log(None);
-            }
-            let planned = hosted.replica.plan_follower_fetch(&asked, woken);
-            let read = match planned.and_then(replication::FetchPlan::read) {
-                Err(FetchRefused::Log(error)) => return Err(halt(error)),
-                Err(refused) => Err(Refused {
-                    code: refused.code(),
-                    start: hosted.replica.log().log_start_offset(),
-                    end: hosted.replica.log().log_end_offset(),
-                }),
-                Ok(fetched) => Ok(fetched_partition(&fetched)?),
-            };
-            found.push((key.clone(), read));
-        }
-        Ok(found)
+    /// A delayed fetch has something new, or has timed out.
+    pub(super) fn complete_fetch(&mut self, ticket: Ticket) -> Result<(), Halt> {
+        let request = self.delayed_fetches.remove(&ticket);
+        request.map_or(Ok(()), |request| self.serve_fetch(ticket, request, 0))
     }
 
-    /// Has the controller change in-sync sets that should be others; one request is under way at a time.
-    pub(super) fn propose(&mut self) {
-        let (Some(epoch), Stage::Acts | Stage::Leaves, false) = (self.epoch, &self.stage, self.is_proposing)
-        else {
-            return;
+    /// Sends AlterPartition if an ISR should change and no request is in flight.
+    pub(super) fn propose(&mut self) -> Result<(), Halt> {
+        let Some(epoch) = self.epoch.filter(|_| !self.is_proposing) else {
+            return Ok(());
         };
-        let all = self.logs.partitions.iter_mut();
-        let proposed: Vec<_> = all
-            .filter_map(|(tp, hosted)| {
-                let proposal = hosted.replica.propose_in_sync()?;
-                Some((tp.clone(), hosted.topic_id, proposal))
-            })
-            .collect();
-        if proposed.is_empty() {
-            return;
+        let mut made = Vec::new();
+        for hosted in self.logs.partitions.values_mut() {
+            let Some(proposal) = hosted.replica.propose_in_sync() else {
+                continue;
+            };
+            hosted.joins.check(&proposal).map_err(halt)?;
+            made.push((hosted.key, proposal));
         }
-        let ignores_epochs = self.has(Plant::IgnoreBrokerEpochs);
-        let member = |(id, epoch): &(BrokerId, Option<BrokerEpoch>)| (*id, epoch.filter(|_| !ignores_epochs));
-        let proposals = proposed.iter().map(|(tp, topic_id, proposal)| ProposedPartition {
-            topic_id: *topic_id,
-            partition: tp.partition,
-            leader_epoch: proposal.leader_epoch,
-            partition_epoch: proposal.partition_epoch,
-            isr: proposal.in_sync.iter().map(member).collect(),
-            leader_recovery: Some(LeaderRecovery::Recovered),
-        });
+        if made.is_empty() {
+            return Ok(());
+        }
+        let member = |(id, epoch): &(BrokerId, Option<BrokerEpoch>)| {
+            (*id, epoch.filter(|_| !Plant::IgnoreBrokerEpochs.is_planted()))
+        };
+        let proposals = made
+            .iter()
+            .map(|((topic_id, partition), proposal)| ProposedPartition {
+                topic_id: *topic_id,
+                partition: *partition,
+                leader_epoch: proposal.leader_epoch,
+                partition_epoch: proposal.partition_epoch,
+                isr: proposal.in_sync.iter().map(member).collect(),
+                leader_recovery: Some(LeaderRecovery::Recovered),
+            });
         let question = Question::Alter {
             id: self.id,
             epoch,
             proposals: proposals.collect(),
         };
-        let made: Vec<_> = proposed
-            .into_iter()
-            .map(|(tp, _, proposal)| (tp, proposal))
-            .collect();
         self.is_proposing = true;
-        if self.has(Plant::ForgetProposals) {
-            self.wake_after(Alarm::Resume, RETRY_MS);
-            let Logs {
-                partitions, woken, ..
-            } = &mut self.logs;
-            for (tp, proposal) in &made {
-                if let Some(hosted) = partitions.get_mut(tp) {
-                    let partition_epoch = proposal.partition_epoch;
-                    let unchanged = ProposalAnswer::Made { partition_epoch };
-                    hosted.replica.proposal_answered(proposal, unchanged, woken);
-                }
+        self.orders.push(Order::Happened(Moment::Proposed));
+        if Plant::ForgetProposals.is_planted() {
+            for (key, proposal) in &made {
+                let unchanged = ProposalAnswer::Made {
+                    partition_epoch: proposal.partition_epoch,
+                };
+                self.logs.with(*key, |it, woken| {
+                    it.replica.proposal_answered(proposal, unchanged, woken)
+                });
             }
         }
         if !self.ask_controller(Flight::Alter(made.clone()), question) {
             self.altered(made, None);
         }
+        Ok(())
     }
 
-    pub(super) fn altered(&mut self, made: Vec<(TopicPartition, InSyncProposal)>, answer: Option<Answer>) {
+    pub(super) fn altered(&mut self, made: Vec<(PartitionKey, InSyncProposal)>, answer: Option<Answer>) {
         self.is_proposing = false;
         let mut results = match answer {
-            Some(Answer::Altered(Ok(results))) => results,
-            _ => Vec::new(),
-        }
-        .into_iter();
+            Some(Answer::Altered(Ok(results))) => results.into_iter(),
+            _ => Vec::new().into_iter(),
+        };
         let mut is_later = false;
-        for (tp, proposal) in made {
+        for (key, proposal) in made {
             let answer = match results.next() {
                 None => ProposalAnswer::Unknown,
-                Some(Ok(state)) => {
-                    self.orders.push(Order::Happened(Moment::Altered));
-                    ProposalAnswer::new(ErrorCode::None, state.partition_epoch)
-                }
+                Some(Ok(state)) => ProposalAnswer::new(ErrorCode::None, state.partition_epoch),
                 Some(Err(error)) => ProposalAnswer::new(error.code(), 0),
             };
-            let Logs {
-                partitions, woken, ..
-            } = &mut self.logs;
-            if let Some(hosted) = partitions.get_mut(&tp) {
-                is_later |= hosted.replica.proposal_answered(&proposal, answer, woken) == AskAgain::Later;
-            }
+            self.logs.happened.extend(match answer {
+                ProposalAnswer::Made { .. } => Some(Moment::Altered),
+                ProposalAnswer::Refused => Some(Moment::ProposalRefused),
+                ProposalAnswer::Overtaken | ProposalAnswer::Unknown => None,
+            });
+            let again = self.logs.with(key, |it, woken| {
+                it.replica.proposal_answered(&proposal, answer, woken)
+            });
+            is_later |= again == Some(AskAgain::Later);
         }
         if is_later {
             self.wake_after(Alarm::Resume, RETRY_MS);
@@ -281,43 +311,60 @@ impl Node {
     }
 }
 
-fn fetched_partition(fetched: &Fetched) -> Result<FetchedPartition, Halt> {
-    Ok(FetchedPartition {
-        records: fetched.records.to_bytes().map_err(halt)?,
-        marks: LeadersMarks {
-            high_watermark: fetched.seen.high_watermark,
-            log_start_offset: fetched.seen.log_start_offset,
+/// Decodes one partition of a follower's request. Apache Kafka does not know the durable end.
+fn follower_fetch(request: &FetchRequest, asked: &FetchPartition, make: Make) -> FollowerFetch {
+    let is_report = asked.partition_max_bytes == 0;
+    let epoch = |epoch: i32| (epoch >= 0).then_some(LeaderEpoch(epoch));
+    let durable_end =
+        (asked.durable_end_offset >= 0 && make == Make::Own).then_some(Offset(asked.durable_end_offset));
+    FollowerFetch {
+        follower: BrokerId(request.replica_state.replica_id),
+        broker_epoch: Some(BrokerEpoch(request.replica_state.replica_epoch)),
+        end: if is_report {
+            ToldEnd::Durable
+        } else {
+            ToldEnd::Log(durable_end)
         },
-        diverging: fetched.diverging,
-    })
+        log_start_offset: Offset(asked.log_start_offset),
+        fetch: Fetch {
+            offset: Offset(asked.fetch_offset),
+            max_bytes: usize::try_from(asked.partition_max_bytes).unwrap_or(0),
+            first_batch: if is_report {
+                FirstBatch::Limited
+            } else {
+                FirstBatch::Whole
+            },
+            isolation: Isolation::LogEnd,
+            source: Source::Leader,
+            current_leader_epoch: epoch(asked.current_leader_epoch),
+            last_fetched_epoch: epoch(asked.last_fetched_epoch),
+        },
+    }
 }
 
-/// A follower's fetch as a leader with a planted fault understands it.
-fn planted_fetch(planted: Planted, replica: &Replica<u64, u64>, mut asked: FollowerFetch) -> FollowerFetch {
-    let log = replica.log();
-    match planted {
-        Some(Plant::CountUncompared) => {
-            let before = Offset(asked.fetch.offset.0.saturating_sub(1));
-            asked.fetch.last_fetched_epoch = log.epoch_of(before);
+/// A follower's fetch as a leader with a planted bug understands it.
+fn planted_fetch(replica: &Replica<u64, u64>, mut asked: FollowerFetch) -> FollowerFetch {
+    let (log, fetch) = (replica.log(), &mut asked.fetch);
+    if Plant::CountUncompared.is_planted() {
+        fetch.last_fetched_epoch = log.epoch_of(Offset(fetch.offset.0.saturating_sub(1)));
+    } else if Plant::JoinByLogEnd.is_planted()
+        && replica
+            .read_replicas(Offset::ZERO)
+            .all(|it| it.id != asked.follower)
+    {
+        asked.end = ToldEnd::Log(None);
+    } else if Plant::IgnoreLeaderEpochs.is_planted() {
+        fetch.current_leader_epoch = replica.leader_epoch();
+    } else if Plant::IgnoreBrokerEpochs.is_planted() {
+        asked.broker_epoch = Some(ANY_PROCESS);
+    } else if Plant::CompareOnce.is_planted() {
+        // It checks only that the epoch before the follower's reaches the fetch offset.
+        let end = fetch
+            .last_fetched_epoch
+            .and_then(|epoch| log.end_offset_for_epoch(epoch));
+        if let Some(end) = end.filter(|end| fetch.offset <= end.end_offset) {
+            fetch.last_fetched_epoch = Some(end.leader_epoch);
         }
-        Some(Plant::JoinByLogEnd)
-            if replica
-                .read_replicas(Offset::ZERO)
-                .all(|it| it.id != asked.follower) =>
-        {
-            asked.end = ToldEnd::Log(None);
-        }
-        Some(Plant::IgnoreLeaderEpochs) => asked.fetch.current_leader_epoch = replica.leader_epoch(),
-        Some(Plant::IgnoreBrokerEpochs) => asked.broker_epoch = Some(ANY_PROCESS),
-        Some(Plant::CompareOnce) => {
-            // All that is looked at is whether the epoch before the follower's goes on to where it asks from.
-            let last = asked.fetch.last_fetched_epoch;
-            let end = last.and_then(|epoch| log.end_offset_for_epoch(epoch));
-            if let Some(end) = end.filter(|end| asked.fetch.offset <= end.end_offset) {
-                asked.fetch.last_fetched_epoch = Some(end.leader_epoch);
-            }
-        }
-        _ => {}
     }
     asked
 }

@@ -1,166 +1,119 @@
-//! A node of the cluster, broker and controller: what `crates/broker` does with threads, done by calls.
+//! A simulated process that is broker and controller. It hosts the state machines of `core/`, as the server's threads do.
 //!
-//! A call lets one thing happen. What is to be done about it beyond this process gathers in [`Node::take_orders`]: questions,
-//! answers, and alarms, with which the node's own threads begin or end something later. What takes its time in a broker, a sync
-//! or the loader's work, begins with one call and ends with another.
+//! Each call handles one event. What must happen outside the process gathers in [`Node::take_orders`]: requests, responses and
+//! alarms. Whatever takes time in the server, such as a sync or loading metadata, begins with one call and ends with another.
 
 mod controller;
 mod coordinating;
-mod directory;
 mod following;
 mod leading;
-mod moving;
-mod registration;
+mod lifecycle;
+mod logs;
+mod reassigning;
+mod roles;
 mod voting;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::path::Path;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use metadata::{Delta, Image, TopicChange, TopicFate};
-use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, TopicPartition, Uuid};
+use metadata::{Delta, Image};
+use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, Uuid};
+use node::lifecycle::Intent;
+use node::sequences::UnhostedBatches;
 use quorum::Seat;
-use quorum::raft::ReplicaKey;
+use quorum::raft::{Input, ReplicaKey};
 use quorum_controller::{Committed, QuorumController};
-use replication::{Replica, RoleByImage, Woken};
-use storage::{Disk, JournalKey, LastShutdown, LogConfig, LogDir, Origin, Random, SimDisk};
+use replication::Woken;
+use storage::{Disk, Origin, Random, SimDisk};
+use wire::messages::fetch::FetchRequest;
 
 use self::controller::Held;
 use self::coordinating::Coordinators;
-use self::directory::Failures;
-use self::following::Followed;
-use self::leading::Parked;
+use self::following::Fetcher;
+use self::lifecycle::Stage;
+pub(crate) use self::logs::Hosted;
+use self::logs::{Logs, Progress};
 pub(crate) use self::voting::{first_key, voter};
 use super::messages::{Answer, Flight, Question, Ticket};
-use super::setup::Setup;
-use super::works::Works;
-use crate::halt::{Halt, halt};
-use crate::logs::{Cut, DIR, Logs};
-use crate::plant::{Plant, Planted};
+use super::setup::{Config, Setup};
+use crate::report::Moment;
+use crate::violation::{Halt, halt};
 
-/// Something that a thread of the node does later.
+/// How often checkpoints are written and retention runs.
+const UPKEEP_MS: i64 = 1_000;
+/// How often the cleaner takes some steps.
+const CLEANER_MS: i64 = 100;
+/// The epoch of every broker while broker epochs are ignored.
+const ANY_PROCESS: BrokerEpoch = BrokerEpoch(0);
+
+/// Something that the node does later. A number is the index of a log directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Alarm {
     /// The quorum's deadline.
     Tick,
-    /// The loader has acted on a change.
+    /// The metadata loader applies a change.
     Load,
-    /// The syncer's sync has ended.
-    Synced,
-    /// The next heartbeat, or another try to register.
-    Beat,
-    /// The next fetch from a leader.
+    /// A sync round ends.
+    Synced(usize),
+    /// The checkpointer's task ends.
+    Flushed(usize),
+    /// The next step of an outage.
+    Outage(usize),
+    /// The next step of a move between directories.
+    Move,
+    Lifecycle,
     Fetch(BrokerId),
-    /// A fetch has waited for long enough.
+    /// A delayed fetch times out.
     Unpark(Ticket),
-    /// Late followers are looked for.
+    /// Leaders look for lagging followers.
     LookForLate,
-    /// Proposals that were refused may be made again.
+    /// Refused ISR changes may be proposed again.
     Resume,
-    /// Checkpoints, snapshots and the like.
     Upkeep,
-    /// Old segments leave the logs.
-    Retention,
-    /// A coordinator or a share partition has something to do.
+    Clean,
+    /// A deadline of a coordinator or a share partition.
     Coordinate,
 }
 
-/// When.
+/// When an alarm rings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Pause {
-    /// After so many milliseconds.
     Ms(i64),
-    /// As long as the disk takes for a sync.
+    /// After the time of a sync.
     Disk,
-    /// As long as the loader takes.
+    /// After the time of the metadata loader.
     Loader,
 }
 
-/// What is to be done outside of this process.
+/// What must happen outside the process.
 #[derive(Debug)]
 pub(crate) enum Order {
     Ask(BrokerId, Flight, Question),
+    /// The connection of a request is closed. The request may still arrive.
+    Abandon(Flight),
     Answer(Ticket, Answer),
     Wake(Alarm, Pause),
-    /// This node decides from now on, in an epoch.
+    /// This node has become the active controller.
     Leads(LeaderEpoch),
-    /// The process may end in order.
+    /// The process shuts down cleanly.
     Stop,
-    /// The process ends: another one is registered in its place.
+    /// The process halts.
     Exit,
-    /// Nothing is to be done: somebody may lie in wait for this.
     Happened(Moment),
 }
 
-/// Something that a node just did, after which a fault may do the most harm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Moment {
-    /// It began to act on the metadata after its start.
-    Joined,
-    /// It began to lead a partition.
-    Led,
-    /// It has cut its log behind another leader.
-    Cut,
-    /// An in-sync set was changed as it had proposed.
-    Altered,
-    /// It has told a client that records are committed.
-    Acknowledged,
-    /// It began to serve as a coordinator.
-    Coordinates,
-    /// It has said how a transaction ends, or that a share group is done with records.
-    Decided,
-    /// It has dealt out the partitions of a group.
-    Rebalanced,
-    /// It has given up a replica that lies elsewhere now.
-    Moved,
-    /// It has taken a log directory into use again.
-    Returned,
-    /// It has appended a change of the voters.
-    VotersChanged,
+impl Order {
+    fn wake_after(alarm: Alarm, pause_ms: i64) -> Order {
+        Order::Wake(alarm, Pause::Ms(pause_ms))
+    }
 }
 
-/// How far this process has come.
-#[derive(Clone, Debug)]
-enum Stage {
-    /// It waits for what its quorum has committed.
-    Joins,
-    /// Its logs are open, and it asks to be registered.
-    Registers(Box<::controller::BrokerRegistration>),
-    /// It is registered, and has not heard of it by the metadata.
-    Waits(BrokerEpoch),
-    /// It acts on the metadata.
-    Acts,
-    /// It has asked to stop.
-    Leaves,
-    /// It may stop.
-    HasLeft,
-}
-
-/// Whose software a node runs.
+/// The software of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Make {
-    /// Ours.
     Own,
-    /// It counts, keeps and tells as Apache Kafka's; all else is ours.
+    /// It reports and keeps records as Apache Kafka does.
     Kafka,
-}
-
-/// How the nodes of a seed are configured.
-#[derive(Clone, Debug)]
-pub(crate) struct Config {
-    pub(crate) log: LogConfig,
-    pub(crate) min_insync_replicas: i32,
-    /// The level of `eligible.leader.replicas.version`, for who formats.
-    pub(crate) elr_version: i16,
-    /// `replica.lag.time.max.ms`.
-    pub(crate) lag_max_ms: i64,
-    /// `leader.imbalance.check.interval.seconds`, in milliseconds.
-    pub(crate) balance_every_ms: i64,
-    /// What a follower takes at a time.
-    pub(crate) fetch_bytes: usize,
-    pub(crate) setup: Setup,
-    pub(crate) works: Works,
-    pub(crate) planted: Planted,
 }
 
 /// A running process.
@@ -168,35 +121,28 @@ pub(crate) struct Node {
     pub(crate) id: BrokerId,
     make: Make,
     config: Config,
-    /// The id of the directory of its logs.
-    directory_id: Uuid,
-    /// Replicas that the metadata has in another directory.
-    misplaced: BTreeSet<(Uuid, i32)>,
-    failures: Failures,
     pub(crate) logs: Logs,
     pub(crate) quorum: QuorumController,
-    /// Where the voters change.
+    /// Present where the voters change.
     seat: Option<Seat>,
-    /// What this node has acted on.
+    /// The metadata that the broker has applied.
     pub(crate) image: Image,
-    last_shutdown: LastShutdown,
     incarnation_id: Uuid,
     stage: Stage,
+    intent: Intent,
+    /// Set once the broker acts on the metadata.
     epoch: Option<BrokerEpoch>,
-    /// When its last heartbeat left, and until when no controller fences it.
-    beat_ms: i64,
-    session_end_ms: i64,
     held: VecDeque<Held>,
     to_load: VecDeque<Box<Committed>>,
-    is_syncing: bool,
     is_proposing: bool,
     tick_at: Option<i64>,
-    /// Whether the quorum's deadline may be another one.
+    /// Whether the quorum's deadline may have changed.
     has_stepped: bool,
-    followed: BTreeMap<BrokerId, Followed>,
-    parked: BTreeMap<Ticket, Parked>,
-    /// The first offsets of the produces that wait.
+    fetchers: BTreeMap<BrokerId, Fetcher>,
+    delayed_fetches: BTreeMap<Ticket, FetchRequest>,
+    /// The base offsets of the delayed produces.
     produces: BTreeMap<Ticket, Offset>,
+    unhosted_batches: UnhostedBatches,
     coordinators: Coordinators,
     orders: Vec<Order>,
 }
@@ -205,92 +151,93 @@ pub(crate) struct Node {
 pub(crate) struct Start<'a> {
     pub(crate) id: BrokerId,
     pub(crate) make: Make,
-    /// Who it is to the quorum: another one with each disk of its metadata log.
+    /// Its identity in the quorum, which changes with its metadata disk.
     pub(crate) key: ReplicaKey,
-    /// How many nodes there are. At first all vote.
+    /// The size of the cluster. At first all nodes vote.
     pub(crate) nodes: i32,
-    /// Where its logs are.
-    pub(crate) disk: &'a SimDisk,
-    /// Where the metadata log is: the same disk, or one of its own.
+    /// One for each log directory.
+    pub(crate) disks: &'a [SimDisk],
+    /// One of those, or another.
     pub(crate) metadata_disk: &'a SimDisk,
     pub(crate) config: &'a Config,
     pub(crate) entropy: Random,
 }
 
 impl Node {
-    /// Opens the directory and takes part in the quorum; the rest of the start goes by what is committed there.
+    /// Locks the directories and joins the quorum.
     pub(crate) fn start(mut start: Start<'_>, now_ms: i64) -> Result<Node, Halt> {
-        let metadata_disk: Arc<dyn Disk> = Arc::new(start.metadata_disk.clone());
-        registration::format_metadata(&*metadata_disk, &start, now_ms)?;
-        let dir = LogDir::open(Arc::new(start.disk.clone()), Path::new(DIR)).map_err(halt)?;
-        let directory_id = registration::identify(&dir, start.id, start.config.planted, &mut start.entropy)?;
-        let last_shutdown = dir.take_last_shutdown().map_err(halt)?;
+        let (metadata_disk, config): (Arc<dyn Disk>, _) =
+            (Arc::new(start.metadata_disk.clone()), start.config);
+        lifecycle::format_metadata(&*metadata_disk, &start, now_ms)?;
+        let is_kafka = start.make == Make::Kafka;
+        let logs = Logs::lock(
+            start.id,
+            start.disks,
+            (config, is_kafka),
+            start.entropy.fork(),
+            now_ms,
+        )?;
         let quorum = controller::open(&metadata_disk, &mut start, now_ms)?;
-        let mut incarnation_id = registration::voter_id(start.id);
-        registration::draw_over(&mut incarnation_id, start.entropy.bits());
-        let config = start.config.clone();
-        let logs = new_logs(dir, &config, start.make, start.entropy);
         let mut node = Node {
             id: start.id,
             make: start.make,
-            coordinators: Coordinators::new(config.planted),
-            seat: config.works.voters.map(|voting| Seat::new(voting.joining)),
-            config,
-            directory_id,
-            failures: Failures::default(),
-            misplaced: BTreeSet::new(),
-            image: quorum.image().clone(),
+            config: config.clone(),
             logs,
+            seat: config.works.voters.map(|voting| Seat::new(voting.joining)),
+            image: quorum.image().clone(),
             quorum,
-            last_shutdown,
-            incarnation_id,
-            stage: Stage::Joins,
+            incarnation_id: lifecycle::random_id(&mut start.entropy),
+            stage: Stage::Joining,
+            intent: Intent::Serve,
             epoch: None,
-            beat_ms: 0,
-            session_end_ms: 0,
             held: VecDeque::new(),
             to_load: VecDeque::new(),
-            is_syncing: false,
             is_proposing: false,
             tick_at: None,
             has_stepped: true,
-            followed: BTreeMap::new(),
-            parked: BTreeMap::new(),
+            fetchers: BTreeMap::new(),
+            delayed_fetches: BTreeMap::new(),
             produces: BTreeMap::new(),
+            unhosted_batches: UnhostedBatches::default(),
+            coordinators: Coordinators::new(),
             orders: Vec::new(),
         };
-        node.wake_after(Alarm::LookForLate, node.look_interval_ms());
+        node.wake_after(Alarm::LookForLate, 0);
         node.wake_after(Alarm::Upkeep, UPKEEP_MS);
-        node.wake_after(Alarm::Retention, UPKEEP_MS);
-        node.step(quorum::raft::Input::Tick, now_ms)?;
-        node.settle(now_ms)?;
-        Ok(node)
+        if !config.compacted.is_empty() {
+            node.wake_after(Alarm::Clean, CLEANER_MS);
+        }
+        node.step(Input::Tick, now_ms)?;
+        node.settle(now_ms).map(|()| node)
     }
 
-    /// What is to be done outside, in order.
+    /// What must happen outside the process, in order.
     pub(crate) fn take_orders(&mut self) -> Vec<Order> {
+        self.orders
+            .extend(self.logs.happened.drain(..).map(Order::Happened));
         std::mem::take(&mut self.orders)
     }
 
-    /// Somebody asks.
+    /// A request has arrived.
     pub(crate) fn asked(&mut self, ticket: Ticket, question: Question, now_ms: i64) -> Result<(), Halt> {
         match question {
             Question::Quorum(request) => {
-                let input = quorum::raft::Input::Request(quorum::raft::Ticket(ticket), request);
-                self.step(input, now_ms)?;
+                self.step(Input::Request(quorum::raft::Ticket(ticket), request), now_ms)?
             }
             Question::Register(_)
             | Question::Beat(_)
             | Question::Alter { .. }
             | Question::Place { .. }
+            | Question::AllocateProducerIds
             | Question::Administer(_) => self.decide(ticket, question, now_ms)?,
             Question::Voters(change) => self.change_voters(ticket, &change, now_ms)?,
-            Question::Fetch {
-                partitions,
-                max_wait_ms,
-            } => self.fetched_by_follower(ticket, partitions, max_wait_ms)?,
+            Question::Fetch(request) => {
+                let max_wait_ms = request.max_wait_ms;
+                self.serve_fetch(ticket, request, max_wait_ms)?;
+            }
+            Question::Bounds(key, epoch) => self.answer(ticket, self.bounds(key, epoch)),
             Question::Produce { key, batch, acks } => {
-                self.produce(ticket, (&key, Origin::Client, acks), &batch, now_ms)
+                self.produce(ticket, (key, Origin::Client, acks), &batch, now_ms)
             }
             Question::Transaction(asked) => self.asked_of_transaction(ticket, asked, now_ms),
             Question::Transact(asked) => self.transact(ticket, *asked, now_ms),
@@ -305,7 +252,7 @@ impl Node {
         self.settle(now_ms)
     }
 
-    /// What this node asked is answered; `None` where nobody can tell whether it was heard.
+    /// A response has arrived; `None` after a timeout or a disconnection.
     pub(crate) fn answered(
         &mut self,
         flight: Flight,
@@ -314,99 +261,152 @@ impl Node {
     ) -> Result<(), Halt> {
         match (flight, answer) {
             (Flight::Quorum(flight), Some(Answer::Quorum(response))) => {
-                self.step(quorum::raft::Input::Response(flight, response), now_ms)?;
+                self.step(Input::Response(flight, response), now_ms)?
             }
-            (Flight::Quorum(flight), _) => self.step(quorum::raft::Input::Failed(flight), now_ms)?,
+            (Flight::Quorum(flight), _) => self.step(Input::Failed(flight), now_ms)?,
             (Flight::Petition(petition), answer) => self.petitioned(&petition, answer.as_ref(), now_ms),
             (Flight::Register, answer) => self.registered(answer, now_ms)?,
-            (Flight::Beat, answer) => self.beaten(answer),
+            (Flight::Lifecycle, answer) => self.lifecycle_answered(answer, now_ms),
             (Flight::Alter(proposals), answer) => self.altered(proposals, answer),
-            (Flight::Fetch(leader), answer) => self.take_fetched(leader, answer, now_ms)?,
-            (Flight::Report(leader, told), answer) => self.reported(leader, &told, answer),
+            (Flight::Fetch(leader), answer) => self.fetched(leader, answer, now_ms),
+            (Flight::Report(leader, report), answer) => self.reported(leader, &report, answer),
             (Flight::Enlist(enlisting), answer) => self.enlisted(*enlisting, answer, now_ms),
-            (Flight::Marker(chore, place), answer) => self.marked(chore, &place, answer, now_ms),
+            (Flight::Marker(id, partition), answer) => self.marked(&id, partition, answer, now_ms),
             (Flight::Initialize(chore, id), answer) => self.initialized(chore, id, answer, now_ms),
             (Flight::State(key, led_in, write), answer) => {
                 self.kept_state((&key, led_in), write, answer, now_ms)
             }
-            (Flight::Client, _) => {}
+            (Flight::Client | Flight::Batch(_), _) => {}
         }
         self.settle(now_ms)
     }
 
-    /// It is time for something.
     pub(crate) fn alarm(&mut self, alarm: Alarm, now_ms: i64) -> Result<(), Halt> {
         match alarm {
-            // There was an earlier one since.
+            // An earlier deadline has replaced it.
             Alarm::Tick if self.tick_at.is_none_or(|at| now_ms < at) => return Ok(()),
             Alarm::Tick => {
                 self.tick_at = None;
-                self.step(quorum::raft::Input::Tick, now_ms)?;
+                self.step(Input::Tick, now_ms)?;
             }
             Alarm::Load => self.load(now_ms)?,
-            Alarm::Synced if !self.has_directory() => self.is_syncing = false,
-            Alarm::Synced => {
-                let durable = self.logs.end_sync()?;
-                self.is_syncing = false;
-                self.became_durable(&durable);
+            Alarm::Synced(slot) => self.logs.end_round(slot, now_ms)?,
+            Alarm::Flushed(slot) => self.logs.end_flush(slot)?,
+            Alarm::Outage(slot) => self.step_outage(slot, now_ms)?,
+            Alarm::Move => {
+                self.logs.step_move(&self.image)?;
+                self.orders
+                    .extend(self.logs.is_moving().then_some(Order::Wake(alarm, Pause::Disk)));
             }
-            Alarm::Beat => self.beat(now_ms),
-            Alarm::Fetch(leader) => {
-                if let Some(followed) = self.followed.get_mut(&leader) {
-                    followed.is_waiting = false;
-                }
-            }
-            Alarm::Unpark(ticket) => self.unpark(ticket)?,
+            Alarm::Lifecycle => self.lifecycle_alarm(now_ms),
+            Alarm::Fetch(leader) => self.fetch_alarm(leader, now_ms),
+            Alarm::Unpark(ticket) => self.complete_fetch(ticket)?,
             Alarm::LookForLate => {
+                let lag_max_ms = self.config.lag_max_ms;
                 for hosted in self.logs.partitions.values_mut() {
-                    hosted.replica.look_for_late_followers(
-                        now_ms,
-                        self.config.lag_max_ms,
-                        &mut self.logs.woken,
-                    );
+                    hosted
+                        .replica
+                        .look_for_late_followers(now_ms, lag_max_ms, &mut self.logs.woken);
                 }
-                self.wake_after(alarm, self.look_interval_ms());
+                self.wake_after(alarm, replication::lag_look_interval_ms(lag_max_ms));
             }
-            Alarm::Resume => {
-                for hosted in self.logs.partitions.values_mut() {
-                    hosted.replica.resume_proposals();
-                }
-            }
+            Alarm::Resume => self
+                .logs
+                .partitions
+                .values_mut()
+                .for_each(|it| it.replica.resume_proposals()),
             Alarm::Upkeep => {
-                self.upkeep(now_ms)?;
-                self.wake_after(alarm, UPKEEP_MS);
-            }
-            Alarm::Coordinate => {}
-            Alarm::Retention => {
+                if let Some(job) = self.quorum.maintain(now_ms).map_err(halt)? {
+                    job.run();
+                }
+                if self.epoch.is_some() {
+                    self.logs.upkeep()?;
+                }
                 self.logs.delete_old_segments(now_ms)?;
                 self.wake_after(alarm, UPKEEP_MS);
             }
+            Alarm::Clean => {
+                self.logs.compact(now_ms)?;
+                self.wake_after(alarm, CLEANER_MS);
+            }
+            Alarm::Coordinate => {}
         }
         self.settle(now_ms)
     }
 
-    /// Begins whatever the state asks for by now: whoever can go on does, what is dirty is synced, leaders propose, followers
-    /// fetch.
-    fn settle(&mut self, now_ms: i64) -> Result<(), Halt> {
-        if matches!(self.stage, Stage::Joins) {
-            self.go_on(now_ms)?;
+    /// A log directory fails. Its replicas are rebuilt in the other one after `rebuild_delay_ms`.
+    pub(crate) fn fail_dir(
+        &mut self,
+        slot: usize,
+        rebuild_delay_ms: Option<i64>,
+        now_ms: i64,
+    ) -> Result<(), Halt> {
+        for key in self.logs.fail(slot, rebuild_delay_ms, now_ms) {
+            self.follow(key, None, now_ms);
         }
-        self.wake_waiting()?;
-        self.try_return(now_ms)?;
-        self.coordinate(now_ms)?;
-        self.wake_waiting()?;
+        self.coordinators.has_new_roles = true;
+        self.wake_lifecycle(now_ms);
+        self.alarm(Alarm::Outage(slot), now_ms)
+    }
+
+    fn step_outage(&mut self, slot: usize, now_ms: i64) -> Result<(), Halt> {
+        while let Some(progress) = self.logs.step_outage(slot, &self.image, self.epoch, now_ms)? {
+            match progress {
+                Progress::Wait(pause_ms) => return Ok(self.wake_after(Alarm::Outage(slot), pause_ms)),
+                Progress::Exit => return Ok(self.orders.push(Order::Exit)),
+                Progress::Changed => {
+                    let image = self.image.clone();
+                    self.act_on(&image, &Delta::of_whole(&image), now_ms)?;
+                    self.wake_lifecycle(now_ms);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves one of its replicas to its other log directory.
+    pub(crate) fn move_replica(&mut self, now_ms: i64) -> Result<(), Halt> {
+        match self.logs.begin_move()? {
+            true => self.alarm(Alarm::Move, now_ms),
+            false => Ok(()),
+        }
+    }
+
+    /// Starts whatever the last event has made due.
+    fn settle(&mut self, now_ms: i64) -> Result<(), Halt> {
+        if matches!(self.stage, Stage::Joining) {
+            self.continue_startup(now_ms)?;
+        }
+        if self.logs.doubts.take_news() {
+            self.wake_lifecycle(now_ms);
+        }
+        loop {
+            self.complete_delayed()?;
+            self.coordinate(now_ms)?;
+            self.propose()?;
+            self.fetch(now_ms);
+            if self.logs.woken.is_empty() {
+                break;
+            }
+        }
         for (tp, hosted) in &mut self.logs.partitions {
             if let Some(breach) = hosted.replica.take_breach() {
                 return Err(Halt(format!("{tp}: {breach}")));
             }
         }
-        if !self.is_syncing && self.logs.wants_sync() {
-            self.logs.begin_sync();
-            self.is_syncing = true;
-            self.orders.push(Order::Wake(Alarm::Synced, Pause::Disk));
+        for slot in 0..self.logs.slots.len() {
+            let round = self.logs.begin_round(slot, now_ms).then_some(Alarm::Synced(slot));
+            let flush = self
+                .logs
+                .begin_flush(slot, now_ms)
+                .then_some(Alarm::Flushed(slot));
+            self.orders.extend(
+                round
+                    .into_iter()
+                    .chain(flush)
+                    .map(|alarm| Order::Wake(alarm, Pause::Disk)),
+            );
         }
-        self.propose();
-        self.fetch_on(now_ms)?;
         if std::mem::take(&mut self.has_stepped) {
             self.look_after_seat(now_ms);
             let due = self.quorum.next_deadline();
@@ -415,32 +415,21 @@ impl Node {
                 self.wake_after(Alarm::Tick, due.saturating_sub(now_ms).max(1));
             }
         }
-        Ok(())
+        self.logs.failure.take().map_or(Ok(()), Err)
     }
 
-    fn wake_waiting(&mut self) -> Result<(), Halt> {
-        while !self.logs.woken.is_empty() {
-            for woken in std::mem::take(&mut self.logs.woken) {
-                match woken {
-                    Woken::Produce { token, outcome } => self.produced(token, outcome),
-                    Woken::Fetch {
-                        notice: replication::Notice::Changed { bytes: 0 },
-                        ..
-                    } => {}
-                    Woken::Fetch { token, .. } => self.unpark(token)?,
-                }
+    fn complete_delayed(&mut self) -> Result<(), Halt> {
+        for woken in std::mem::take(&mut self.logs.woken) {
+            match woken {
+                Woken::Produce { token, outcome } => self.produced(token, outcome),
+                Woken::Fetch {
+                    notice: replication::Notice::Changed { bytes: 0 },
+                    ..
+                } => {}
+                Woken::Fetch { token, .. } => self.complete_fetch(token)?,
             }
         }
         Ok(())
-    }
-
-    fn look_interval_ms(&self) -> i64 {
-        replication::lag_look_interval_ms(self.config.lag_max_ms)
-    }
-
-    /// Whether a fault is planted.
-    fn has(&self, plant: Plant) -> bool {
-        self.config.planted == Some(plant)
     }
 
     fn answer(&mut self, ticket: Ticket, answer: Answer) {
@@ -448,166 +437,14 @@ impl Node {
     }
 
     fn wake_after(&mut self, alarm: Alarm, pause_ms: i64) {
-        self.orders.push(Order::Wake(alarm, Pause::Ms(pause_ms)));
+        self.orders.push(Order::wake_after(alarm, pause_ms));
     }
 
-    /// Asks the active controller, if this node knows one; whether it does.
+    /// Sends a request to the active controller. Returns whether one is known.
     fn ask_controller(&mut self, flight: Flight, question: Question) -> bool {
         let leader = self.quorum.raft().leader().map(|leader| leader.id);
-        if let Some(leader) = leader {
-            self.orders.push(Order::Ask(leader, flight, question));
-        }
+        self.orders
+            .extend(leader.map(|leader| Order::Ask(leader, flight, question)));
         leader.is_some()
     }
-
-    /// The loader's turn: this node acts on one change of the metadata, and then is seen to know it.
-    fn load(&mut self, now_ms: i64) -> Result<(), Halt> {
-        let Some(committed) = self.to_load.pop_front() else {
-            return Ok(());
-        };
-        if !self.to_load.is_empty() {
-            self.orders.push(Order::Wake(Alarm::Load, Pause::Loader));
-        }
-        let Committed { image, delta } = *committed;
-        if matches!(self.stage, Stage::Acts | Stage::Leaves) {
-            self.act_on(&image, &delta, now_ms)?;
-        }
-        self.image = image;
-        self.go_on(now_ms)
-    }
-
-    /// Acts on a change: first the replicas, then who fetches for them.
-    fn act_on(&mut self, image: &Image, delta: &Delta, now_ms: i64) -> Result<(), Halt> {
-        // By an older image this process might lead in an epoch in which the one before it has written.
-        let registered = image.cluster.broker(self.id).map(|broker| broker.epoch);
-        if registered < self.epoch && !self.has(Plant::ActOnOldMetadata) {
-            return Ok(());
-        }
-        // First what is gone: another topic may have its name.
-        let is_gone = |change: &TopicChange| change.fate == TopicFate::Deleted;
-        for (id, _) in delta.topics.iter().filter(|(_, change)| is_gone(change)) {
-            self.drop_topic(*id)?;
-        }
-        for (id, change) in delta.topics.iter().filter(|(_, change)| !is_gone(change)) {
-            for index in &change.partitions {
-                self.host(image, *id, *index, now_ms)?;
-            }
-        }
-        if !delta.brokers.is_empty() || !delta.configs.is_empty() {
-            // Who leads here goes by who serves, and who follows by where the leader is; what counts goes by the settings.
-            let all: Vec<_> = image
-                .topics
-                .partitions()
-                .map(|(topic, index, _)| (topic.id, index))
-                .collect();
-            for (id, index) in all {
-                self.host(image, id, index, now_ms)?;
-            }
-        }
-        Ok(())
-    }
-
-    pub(super) fn drop_topic(&mut self, id: Uuid) -> Result<(), Halt> {
-        self.follow_no_more(id);
-        self.misplaced.retain(|(topic, _)| *topic != id);
-        self.logs.drop_topic(id)
-    }
-
-    /// Has one partition be what an image says.
-    fn host(&mut self, image: &Image, id: Uuid, index: i32, now_ms: i64) -> Result<(), Halt> {
-        let Some(topic) = image.topics.by_id(id) else {
-            return Ok(());
-        };
-        let Some(partition) = topic.partition(index) else {
-            return Ok(());
-        };
-        let key = JournalKey {
-            topic_id: id,
-            topic_partition: TopicPartition::new(topic.name.clone(), index),
-        };
-        if !partition.replicas.contains(&self.id) {
-            return self.give_up(key);
-        }
-        if self.holds_back((id, index), partition) {
-            return Ok(());
-        }
-        let tp = &key.topic_partition;
-        self.logs.make(tp, id, image, now_ms)?;
-        let own_minimum = usize::try_from(self.config.min_insync_replicas).unwrap_or(1);
-        let mut role = RoleByImage::of(image, &topic.name, partition, self.id, own_minimum);
-        self.coordinators.has_new_roles = true;
-        self.plant_in(tp, &mut role, now_ms)?;
-        let Logs {
-            partitions, woken, ..
-        } = &mut self.logs;
-        if let Some(hosted) = partitions.get_mut(tp) {
-            let replica = &mut hosted.replica;
-            let led = replica.leader_epoch();
-            match &role {
-                RoleByImage::Leads(leadership) => replica.lead(leadership, woken),
-                RoleByImage::Follows(following) => {
-                    replica.follow(*following, partition.partition_epoch, woken);
-                }
-                RoleByImage::Waits => replica.resign(partition.partition_epoch, woken),
-            }
-            if replica.leader_epoch() > led {
-                self.orders.push(Order::Happened(Moment::Led));
-            }
-        }
-        self.note_place((id, index), partition);
-        let leader = partition.leader.filter(|leader| *leader != self.id);
-        self.assign(key, leader);
-        Ok(())
-    }
-
-    fn plant_in(&mut self, tp: &TopicPartition, role: &mut RoleByImage, now_ms: i64) -> Result<(), Halt> {
-        let replica = self.logs.partitions.get(tp).map(|hosted| &hosted.replica);
-        match (self.config.planted, role) {
-            (Some(Plant::CommitAlone), RoleByImage::Leads(leadership)) => leadership.min_in_sync = 1,
-            (Some(Plant::ServeUnrecovered), RoleByImage::Leads(leadership)) => {
-                leadership.is_recovering = false;
-            }
-            (Some(Plant::IgnoreBrokerEpochs), RoleByImage::Leads(leadership)) => {
-                for member in &mut leadership.members {
-                    member.broker_epoch = Some(ANY_PROCESS);
-                }
-            }
-            (Some(Plant::CutAtWatermark), RoleByImage::Follows(following)) => {
-                let turns = replica.filter(|it| !it.is_leader() && it.following() != Some(*following));
-                if let Some(at) = turns.map(Replica::high_watermark) {
-                    self.logs.cut(tp, Cut::At(at), now_ms)?;
-                }
-            }
-            _ => {}
-        }
-        Ok(())
-    }
-
-    fn upkeep(&mut self, now_ms: i64) -> Result<(), Halt> {
-        if let Some(job) = self.quorum.maintain(now_ms).map_err(halt)? {
-            job.run();
-        }
-        if matches!(self.stage, Stage::Acts | Stage::Leaves) && self.has_directory() {
-            self.logs.flush()?;
-            self.logs.settle_early()?;
-            if self.logs.entropy.one_in(3) {
-                self.logs.checkpoint()?;
-            }
-        }
-        Ok(())
-    }
 }
-
-/// The logs of a directory, before any is open.
-fn new_logs(dir: LogDir, config: &Config, make: Make, entropy: Random) -> Logs {
-    let mut logs = Logs::new(dir, config.log.clone(), entropy, config.planted);
-    logs.counts_cache = make == Make::Kafka;
-    logs.may_lose = config.setup == Setup::Unclean;
-    logs.keep_internal_logs_whole();
-    logs
-}
-
-/// How often checkpoints are written.
-const UPKEEP_MS: i64 = 1_000;
-/// The epoch that all brokers have for who ignores them.
-const ANY_PROCESS: BrokerEpoch = BrokerEpoch(0);

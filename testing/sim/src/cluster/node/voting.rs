@@ -1,4 +1,4 @@
-//! Who votes, and how that changes (KIP-853): what `server/cluster/src/controller/host/voters.rs` does.
+//! The voters of a simulated quorum, and the requests that change them (KIP-853).
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -7,9 +7,9 @@ use model::{BrokerId, Uuid};
 use quorum::raft::{Node as Peer, ReplicaKey, VoterNode, VoterSet};
 use quorum::{Change, Petition, Voter};
 
-use super::registration::voter_id;
+use super::lifecycle::fixed_id;
 use super::{Answer, Flight, Moment, Node, Order, Question, Start, Ticket};
-use crate::halt::{Halt, halt};
+use crate::violation::{Halt, halt};
 
 /// A node as a voter. Nodes are found by their ids here.
 pub(crate) fn voter(key: ReplicaKey) -> Voter {
@@ -24,7 +24,7 @@ pub(crate) fn voter(key: ReplicaKey) -> Voter {
 pub(crate) fn first_key(id: BrokerId) -> ReplicaKey {
     ReplicaKey {
         id,
-        directory_id: voter_id(id),
+        directory_id: fixed_id(id, 0),
     }
 }
 
@@ -55,7 +55,7 @@ impl Start<'_> {
         let voter = |id| VoterNode {
             key: ReplicaKey {
                 id,
-                directory_id: self.config.works.voters.map_or(voter_id(id), |_| Uuid::ZERO),
+                directory_id: self.config.works.voters.map_or(fixed_id(id, 0), |_| Uuid::ZERO),
             },
             node: peer(id),
         };

@@ -2,13 +2,16 @@
 //!
 //! - What was once below a watermark is the same below every watermark, and in the log of every later leader.
 //! - Whoever may be elected has it too, and on stable storage where that is promised.
-//! - A log knows the epoch of each of its records.
+//! - A log knows the epoch of each of its offsets, compacted or not.
+//! - Compaction keeps the last value of every key, and brings back none that was deleted.
 //! - A partition has one leader in an epoch, the quorum too: one process, not one node.
 //! - A watermark never goes back as long as its leader leads.
 //!
 //! Where a topic allows unclean elections, what the new leader lacks is given up, and with it what older leaders say. From the
 //! moment it serves, the first holds again for what it has.
 
+mod joins;
+mod stored;
 mod voters;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,46 +19,22 @@ use std::sync::Arc;
 
 use metadata::Image;
 use metadata::image::{LeaderRecovery, Partition};
-use model::{BrokerId, LeaderEpoch, Offset, ProducerId, TopicPartition, Uuid, is_internal};
+use model::{BrokerId, LeaderEpoch, Offset, TopicPartition};
+use node::PartitionKey;
 use quorum::raft::ReplicaKey;
-use storage::{FirstBatch, JournalKey, Log};
-use wire::records::{Batch, ControlRecordType, DecompressionLimit, batches};
+use storage::{JournalKey, Log};
+use wire::records::ControlRecordType;
 
-use super::node::Node;
+pub(super) use self::joins::JoinCheck;
+pub(super) use self::stored::bytes_from;
+use self::stored::{Content, Stored, records};
+use super::node::{Hosted, Node};
 use super::setup::Setup;
-use crate::clients::number_of;
-use crate::history::{RecordNumber, Violation, must};
-use crate::logs::Hosted;
-
-/// The id of a topic, and the index of a partition.
-type PartitionKey = (Uuid, i32);
+use crate::records::RecordNumber;
+use crate::violation::{Violation, must};
 
 /// One process of a node.
 type Process = (BrokerId, u64);
-
-/// A record, as it stands in a log.
-type Stored = (LeaderEpoch, Content);
-
-/// What a record says.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Content {
-    /// With its producer, where it belongs to a transaction.
-    Numbered(RecordNumber, Option<ProducerId>),
-    Marker(ProducerId, Option<ControlRecordType>),
-    /// Something of a coordinator's, known by the checksum of its batch.
-    Internal(u32),
-    /// Given up with one unclean election, back with the next, and deleted by then.
-    Forgotten,
-}
-
-impl Content {
-    fn number(self) -> Option<RecordNumber> {
-        match self {
-            Content::Numbered(number, _) => Some(number),
-            Content::Marker(..) | Content::Internal(_) | Content::Forgotten => None,
-        }
-    }
-}
 
 /// A record that was committed, and the epoch of the leader who first said so.
 #[derive(Clone, Copy, Debug)]
@@ -196,11 +175,12 @@ impl Witness {
             && let Some(committed) = self.committed.get_mut(key)
         {
             let start = index(replica.log().log_start_offset());
-            let there = stored(hosted, start, committed.len());
+            let there = records(replica.log(), offset(start), offset(committed.len()));
+            let there = there.into_iter().flatten().map(|(_, stored)| stored);
             let known = committed.iter().skip(start).map(|it| it.stored);
             let kept = known.zip(there).take_while(|(known, there)| known == there);
             let forgotten = Committed {
-                stored: (LeaderEpoch::NONE, Content::Forgotten),
+                stored: Stored::FORGOTTEN,
                 said_in: LeaderEpoch::NONE,
                 log_start: start,
             };
@@ -216,7 +196,7 @@ impl Witness {
         let mut seen = std::mem::take(self.seen.entry(process).or_default());
         for (place, (tp, hosted)) in node.logs.partitions.iter().enumerate() {
             // They are kept in the order of the node's, which seldom changes.
-            let id = (hosted.topic_id, tp.partition);
+            let id = hosted.key;
             if seen.get(place).is_none_or(|(there, _)| *there != id) {
                 let known = seen.iter().position(|(there, _)| *there == id);
                 let entry = known.map_or((id, Seen::default()), |known| seen.remove(known));
@@ -244,15 +224,15 @@ impl Witness {
         (tp, hosted): (&TopicPartition, &Hosted),
         before: Seen,
     ) -> Result<Seen, Violation> {
-        let key = &JournalKey {
-            topic_id: hosted.topic_id,
-            topic_partition: tp.clone(),
-        };
+        let key = &hosted.journal_key();
         let mut now = Seen {
             leads: hosted.replica.leader_epoch(),
             high_watermark: hosted.replica.high_watermark(),
             ..before
         };
+        if now.high_watermark < before.high_watermark {
+            now.compared = now.compared.min(index(now.high_watermark));
+        }
         let is_new_leader = now.leads != before.leads;
         if self.is_told && (is_new_leader || now.high_watermark != before.high_watermark) {
             let log = hosted.replica.log();
@@ -285,54 +265,92 @@ impl Witness {
         Ok(now)
     }
 
-    /// Compares a log with what was committed, from where that was done before; what is committed anew is noted. Yields how
-    /// far.
+    /// Compares a log with what is committed, from where that was last done, and records what is newly committed. Returns how
+    /// far it got.
     fn compare(
         &mut self,
         process: Process,
         (key, hosted): (&JournalKey, &Hosted),
         now: Seen,
     ) -> Result<usize, Violation> {
-        let tp = &key.topic_partition;
+        let (tp, log) = (&key.topic_partition, hosted.replica.log());
         let committed = self.committed.entry(key.clone()).or_default();
-        let high_watermark = index(now.high_watermark);
-        let epoch = match (now.leads, hosted.replica.following()) {
-            (Some(epoch), _) => epoch,
-            (None, Some(following)) => following.leader_epoch,
-            (None, None) => LeaderEpoch::NONE,
-        };
-        // A leader has everything that was committed before its epoch; others have what is below their own watermark.
+        let epoch = hosted
+            .replica
+            .known_leader()
+            .map_or(LeaderEpoch::NONE, |(_, epoch)| epoch);
+        // A leader has everything that was committed before its epoch; others have what is below their own high watermark.
         let due = committed.iter().take_while(|it| it.said_in <= epoch).count();
-        let upto = high_watermark.max(if now.leads.is_some() { due } else { 0 });
-        let start = index(hosted.replica.log().log_start_offset());
-        let mut at = now.compared.max(start);
-        for stored in stored(hosted, at, upto) {
-            let noted = hosted.replica.log().epoch_of(offset(at));
+        let upto = index(now.high_watermark).max(if now.leads.is_some() { due } else { 0 });
+        let start = index(log.log_start_offset());
+        let from = now.compared.max(start);
+        let mut found = records(log, offset(from), offset(upto))?.into_iter().peekable();
+        for at in from..upto {
+            let stored = found
+                .next_if(|(there, _)| *there == offset(at))
+                .map(|(_, stored)| stored);
+            let known = committed.get(at).map(|known| known.stored);
+            let is_compacted = log.config().cleanup.compact && offset(at) < log.log_end_offset();
+            let Some(record) = stored.or(known.filter(|_| is_compacted)) else {
+                return Err(Violation(format!(
+                    "{process:?} lacks offset {at} of {tp} in epoch {epoch}, where {upto} were committed"
+                )));
+            };
             must!(
-                noted == Some(stored.0),
-                "{process:?} has {stored:?} at offset {at} of {tp}, and takes it for one of epoch {noted:?}"
+                known.is_none_or(|known| known == record || known.content == Content::Forgotten),
+                "{process:?} has {record:?} at offset {at} of {tp} in epoch {epoch}, where {known:?} was committed"
             );
-            match committed.get(at) {
-                Some(known) => must!(
-                    known.stored == stored || known.stored.1 == Content::Forgotten,
-                    "{process:?} has {stored:?} at offset {at} of {tp} in epoch {epoch}, where {known:?} was committed"
-                ),
-                None => {
-                    committed.push(Committed {
-                        stored,
-                        said_in: epoch,
-                        log_start: start,
-                    });
-                    self.changes += 1;
-                }
+            let noted = log.epoch_of(offset(at));
+            must!(
+                noted == Some(record.epoch),
+                "{process:?} takes offset {at} of {tp} for one of epoch {noted:?}, but it is {record:?}"
+            );
+            if known.is_none() {
+                committed.push(Committed {
+                    stored: record,
+                    said_in: epoch,
+                    log_start: start,
+                });
+                self.changes += 1;
             }
-            at += 1;
         }
+        Ok(from.max(upto))
+    }
+
+    /// At rest: a replica has what is committed, and compaction has left it the state that all records would give.
+    pub(super) fn check_replica(&mut self, process: Process, hosted: &Hosted) -> Result<(), Violation> {
+        let (key, log) = (&hosted.journal_key(), hosted.replica.log());
+        let (tp, end, count) = (&key.topic_partition, log.log_end_offset(), self.count(key));
         must!(
-            at >= upto,
-            "{process:?} has {at} records of {tp} in epoch {epoch}, where {upto} were committed"
+            index(end) == count,
+            "{tp} ends at {end} at {process:?}, where {count} records are committed"
         );
-        Ok(at)
+        self.compare(
+            process,
+            (key, hosted),
+            Seen {
+                high_watermark: end,
+                ..Seen::default()
+            },
+        )?;
+        if !log.config().cleanup.compact {
+            return Ok(());
+        }
+        let state = |records: &mut dyn Iterator<Item = (Offset, Stored)>| {
+            let counting = records.filter(|(at, _)| self.counts(key, *at) == Some(true));
+            let last: BTreeMap<u64, (Offset, Stored)> = counting.map(|(at, it)| (it.key, (at, it))).collect();
+            let values = last
+                .into_values()
+                .filter(|(_, it)| it.content != Content::Tombstone);
+            values.map(|(at, _)| at.0).collect::<BTreeSet<i64>>()
+        };
+        let expected = state(&mut (0..).map(Offset).zip(self.of(key).iter().map(|it| it.stored)));
+        let found = state(&mut records(log, log.log_start_offset(), end)?.into_iter());
+        must!(
+            found == expected,
+            "{tp} has its last values at {found:?} at {process:?}, instead of {expected:?}"
+        );
+        Ok(())
     }
 
     /// A number that changes with what is committed.
@@ -358,13 +376,11 @@ impl Witness {
             let Some(last) = committed.last().filter(|_| may_lead) else {
                 continue;
             };
-            let hosted = node
-                .logs
-                .partitions
-                .get(tp)
-                .filter(|it| it.topic_id == key.topic_id);
+            let hosted = node.logs.partitions.get(tp).filter(|it| it.key.0 == key.topic_id);
             // Without a log it leads nobody; it is judged when it has one again.
-            if hosted.is_none() && state.is_some_and(|state| node.lacks_directory_of(state)) {
+            if hosted.is_none()
+                && state.is_some_and(|state| node.logs.lacks_dir((key.topic_id, tp.partition), state))
+            {
                 continue;
             }
             let log = hosted.map(|hosted| hosted.replica.log());
@@ -382,7 +398,8 @@ impl Witness {
             );
             // One epoch has one leader: logs that agree in the epoch of a record agree up to there.
             let at = offset(committed.len() - 1);
-            let agrees = |log: &Log| at < log.log_start_offset() || log.epoch_of(at) == Some(last.stored.0);
+            let agrees =
+                |log: &Log| at < log.log_start_offset() || log.epoch_of(at) == Some(last.stored.epoch);
             must!(
                 at < end && log.is_some_and(agrees),
                 "node {} may lead {tp} with a log that counts up to {end}, but lacks {:?}, committed at {at}",
@@ -430,12 +447,15 @@ impl Witness {
     /// Nothing is there twice, and each producer's records are in the order in which it sent them. Whose records have left
     /// the log already may be unknown to a replica that began behind them: as with Apache Kafka, a late retry is new there.
     pub(super) fn check_order(&self) -> Result<(), Violation> {
+        let mut topics = BTreeMap::new();
         for (key, committed) in &self.committed {
             let mut last: BTreeMap<u64, (u64, usize)> = BTreeMap::new();
             for (at, it) in committed.iter().enumerate() {
-                let (Some(number), log_start) = (it.stored.1.number(), it.log_start) else {
+                let (Some(number), log_start) = (it.stored.number(), it.log_start) else {
                     continue;
                 };
+                let other = topics.insert(number, key).filter(|other| *other != key);
+                must!(other.is_none(), "{number:?} is in {key:?}, and in {other:?}");
                 let before = last.insert(number.producer, (number.index, at));
                 must!(
                     before.is_none_or(|(before, at)| before < number.index || at < log_start),
@@ -453,7 +473,14 @@ impl Witness {
 
     /// Everything committed of a partition, by offset.
     fn records(&self, key: &JournalKey) -> impl Iterator<Item = Option<RecordNumber>> {
-        self.of(key).iter().map(|it| it.stored.1.number())
+        self.of(key).iter().map(|it| it.stored.number())
+    }
+
+    /// Whether these records are committed.
+    pub(super) fn has(&self, key: &JournalKey, numbers: &[RecordNumber]) -> bool {
+        numbers
+            .iter()
+            .all(|number| self.records(key).any(|it| it == Some(*number)))
     }
 
     /// How much that is.
@@ -464,18 +491,26 @@ impl Witness {
     /// The client's record at an offset, if one is committed there, and whether it counts: by the next marker of its
     /// transaction, so that nobody knows while that is open.
     pub(super) fn fate(&self, key: &JournalKey, at: Offset) -> Option<(RecordNumber, Option<bool>)> {
-        let mut from_there = self.of(key).iter().skip(index(at)).map(|it| it.stored.1);
-        let Content::Numbered(number, transaction) = from_there.next()? else {
-            return None;
-        };
-        let Some(producer) = transaction else {
-            return Some((number, Some(true)));
-        };
-        let counts = from_there.find_map(|content| match content {
-            Content::Marker(of, kind) if of == producer => Some(kind == Some(ControlRecordType::Commit)),
+        Some((
+            self.of(key).get(index(at))?.stored.number()?,
+            self.counts(key, at),
+        ))
+    }
+
+    fn counts(&self, key: &JournalKey, at: Offset) -> Option<bool> {
+        let mut from_there = self.of(key).iter().skip(index(at)).map(|it| it.stored);
+        let record = from_there
+            .next()
+            .filter(|it| !matches!(it.content, Content::Marker(_)))?;
+        if record.transaction.is_none() {
+            return Some(true);
+        }
+        from_there.find_map(|it| match it.content {
+            Content::Marker(kind) if it.transaction == record.transaction => {
+                Some(kind == Some(ControlRecordType::Commit))
+            }
             _ => None,
-        });
-        Some((number, counts))
+        })
     }
 
     /// How many leaders there were, of all partitions.
@@ -491,54 +526,4 @@ fn index(offset: Offset) -> usize {
 
 fn offset(index: usize) -> Offset {
     Offset(i64::try_from(index).unwrap_or(i64::MAX))
-}
-
-/// The records of a log between two offsets.
-fn stored(hosted: &Hosted, from: usize, upto: usize) -> Vec<Stored> {
-    let log = hosted.replica.log();
-    let (mut next, upto) = (offset(from), offset(upto).min(log.log_end_offset()));
-    let is_internal = is_internal(&log.topic_partition().topic);
-    let mut all = Vec::new();
-    while next < upto {
-        let read = log.read(next, 1 << 16, log.log_end_offset(), FirstBatch::Whole);
-        let Some(bytes) = read.ok().and_then(|read| read.records.to_bytes().ok()) else {
-            break;
-        };
-        let before = next;
-        for batch in batches(&bytes).map_while(Result::ok) {
-            let Ok(records) = batch.records(DecompressionLimit::default()) else {
-                break;
-            };
-            for record in records
-                .map_while(Result::ok)
-                .filter(|record| record.offset >= next)
-            {
-                let content = match is_internal {
-                    true => Some(Content::Internal(batch.header().crc)),
-                    false => content_of(&batch, &record),
-                };
-                let (Some(content), true) = (content, record.offset < upto) else {
-                    return all;
-                };
-                all.push((batch.header().leader_epoch, content));
-            }
-            next = batch.header().next_offset();
-        }
-        if next == before {
-            break;
-        }
-    }
-    all
-}
-
-fn content_of(batch: &Batch, record: &wire::records::Record) -> Option<Content> {
-    let (attributes, producer) = (batch.header().attributes, batch.header().producer_id);
-    if attributes.is_control() {
-        return Some(Content::Marker(producer, ControlRecordType::of(record)));
-    }
-    let number = number_of(record.value.as_deref()?)?;
-    Some(Content::Numbered(
-        number,
-        attributes.is_transactional().then_some(producer),
-    ))
 }

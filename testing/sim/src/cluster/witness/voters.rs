@@ -10,7 +10,7 @@ use model::BrokerId;
 use quorum::raft::ReplicaKey;
 
 use super::{Node, Witness};
-use crate::history::{Violation, must};
+use crate::violation::{Violation, must};
 
 /// How many nodes vote in one set and not in the other.
 fn distance(one: &BTreeSet<ReplicaKey>, other: &BTreeSet<ReplicaKey>) -> usize {

@@ -8,14 +8,16 @@ use coordinator::TransactionVersion;
 use model::{BrokerId, CONSUMER_OFFSETS, LeaderEpoch, Offset, TopicPartition};
 use replication::Isolation;
 use storage::{JournalKey, Random};
+use wire::records::batches;
 
 use super::super::clients::{Client, Committer, GroupKind, INPUT, Ledger, Member, Move, Scene, Transactor};
+use super::super::network::Traffic;
 use super::super::node::Node;
 use super::super::setup::Setup;
 use super::{Answer, Asker, CLIENTS, Event, Flight, Question, World};
-use crate::clients::{DATA, read_committed};
-use crate::history::{Violation, must};
-use crate::plant::Planted;
+use crate::records::{DATA, read_committed};
+use crate::violation::{Violation, must};
+use planted::Planted;
 
 const MEMBERS: usize = 3;
 /// How late a question is at most whose connection has broken.
@@ -34,8 +36,6 @@ pub(super) struct Crowd {
     ledger: Ledger,
     /// Records that a reader has taken for aborted before a marker said so.
     left_out: Vec<(JournalKey, Offset)>,
-    /// When the last question arrives that nobody waits for.
-    late_until_ms: i64,
 }
 
 impl Crowd {
@@ -47,7 +47,6 @@ impl Crowd {
             clients: Vec::new(),
             ledger: Ledger::default(),
             left_out: Vec::new(),
-            late_until_ms: 0,
         }
     }
 }
@@ -62,7 +61,7 @@ impl World {
         for (id, version) in (0..).zip([TransactionVersion::V1, TransactionVersion::V2]) {
             let mut after_ms = 0;
             while after_ms < lasts_ms {
-                let producer = Transactor::new(id, version, self.options.planted);
+                let producer = Transactor::new(id, version);
                 self.admit(after_ms, Box::new(producer));
                 after_ms += 500 + self.within(6_000);
             }
@@ -164,7 +163,7 @@ impl World {
 
     fn ask_late(&mut self, to: BrokerId, question: Question) {
         let life = self.hosts.get(&to).map_or(0, |host| host.life);
-        if let Some(delay_ms) = self.network.delay_ms(CLIENTS, to.0, &mut self.random) {
+        if let Some(delay_ms) = self.delay_ms((CLIENTS, to.0), Traffic::Other) {
             let delay_ms = delay_ms + self.within(LATE_MS);
             self.number += 1;
             self.tell(|| {
@@ -173,7 +172,7 @@ impl World {
                     self.number
                 )
             });
-            self.crowd.late_until_ms = self.crowd.late_until_ms.max(self.now_ms + delay_ms);
+            self.late_until_ms = self.late_until_ms.max(self.now_ms + delay_ms);
             self.post(
                 delay_ms,
                 Event::Question(to, life, self.number, Box::new(question)),
@@ -210,11 +209,8 @@ impl World {
         let fetched = self
             .node(id)
             .and_then(|node| node.read(tp, from, Isolation::ReadCommitted));
-        let mut next = None;
-        for (offset, given) in fetched
-            .map(|(bytes, aborted)| read_committed(&bytes, aborted))
-            .unwrap_or_default()
-        {
+        let (bytes, aborted) = fetched.unwrap_or_default();
+        for (offset, given) in read_committed(&bytes, aborted) {
             let fate = self.witness.fate(key, offset);
             must!(
                 match fate {
@@ -230,9 +226,11 @@ impl World {
                 self.crowd.left_out.push((key.clone(), offset));
             }
             given.map_or(Ok(()), |number| self.crowd.ledger.read(number))?;
-            next = Some(Offset(offset.0 + 1));
         }
-        Ok(next)
+        Ok(batches(&bytes)
+            .map_while(Result::ok)
+            .last()
+            .map(|batch| batch.header().next_offset()))
     }
 
     /// Fetches all offsets from the newest coordinator. Whether it told them all.
@@ -280,7 +278,7 @@ impl World {
                 key.topic_partition
             ));
         }
-        (self.now_ms <= crowd.late_until_ms).then(|| "a question is late".to_owned())
+        (self.now_ms <= self.late_until_ms).then(|| "a question is late".to_owned())
     }
 
     /// At rest: every replica gives readers what counts, and that is what the clients were told.
@@ -326,6 +324,7 @@ impl World {
             }
         }
         (self.report.commits, self.report.aborts) = self.crowd.ledger.check_transactions(&logged)?;
+        self.report.committed = self.crowd.ledger.committed_partitions();
         self.report.shared = self.crowd.ledger.acknowledgements();
         Ok(())
     }

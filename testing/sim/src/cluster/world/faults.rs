@@ -3,13 +3,14 @@
 
 use model::{BrokerId, Offset, Uuid, is_internal};
 use replication::Isolation;
-use storage::{JournalKey, Random, SimDisk, SimFaults};
+use storage::{Random, SimDisk, SimFaults};
 
-use super::super::node::Moment;
+use super::super::node::Node;
 use super::super::setup::{Setup, one_of};
 use super::{Answer, Event, World};
-use crate::clients::numbered;
-use crate::history::Violation;
+use crate::records::numbered;
+use crate::report::Moment;
+use crate::violation::Violation;
 
 /// How a process ends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,10 +58,12 @@ pub(super) struct Ambush {
 impl Ambush {
     /// In half of the seeds there is one: for this moment, or else for any.
     pub(super) fn draw(aim: Option<Moment>, random: &mut Random) -> Option<Ambush> {
-        const MOMENTS: [Moment; 8] = [
+        const MOMENTS: [Moment; 10] = [
             Moment::Joined,
             Moment::Led,
-            Moment::Cut,
+            Moment::Truncated,
+            Moment::Proposed,
+            Moment::Compacted,
             Moment::Altered,
             Moment::Acknowledged,
             Moment::Coordinates,
@@ -77,11 +80,9 @@ impl Ambush {
             Strike::Slow,
             Strike::Stop,
         ];
-        let mut drawn = |among: usize| usize::try_from(random.below(among as u64)).unwrap_or(0);
-        let (moment, strike) = (drawn(MOMENTS.len()), drawn(STRIKES.len()));
         let ambush = Ambush {
-            moment: aim.or(MOMENTS.get(moment).copied())?,
-            strike: *STRIKES.get(strike)?,
+            moment: aim.unwrap_or(one_of(random, MOMENTS)),
+            strike: one_of(random, STRIKES),
             one_in: one_of(random, [1, 3, 12]),
             within_ms: one_of(random, [5, 40, 400]),
         };
@@ -111,12 +112,14 @@ impl World {
             0..=14 => self.harm(id, End::Kill),
             15..=29 => self.harm(id, End::PowerCut),
             30..=34 => self.cut_power_of_most(),
-            35..=44 => self.network.cut_off(id.0, self.options.nodes, &mut self.random),
+            35..=44 => self
+                .network
+                .isolate(id.0, self.options.nodes, self.now_ms, &mut self.random),
             45..=54 => self.cut_between(id),
-            55..=69 => self.network.heal_cuts(),
-            70..=74 => self.network.lose(&mut self.random),
+            55..=69 => self.network.heal_links(),
+            70..=74 => self.network.toggle_loss(&mut self.random),
             75..=84 => self.slow_down(id),
-            85..=89 => self.let_stop(id)?,
+            85..=89 => self.with_running(id, Node::shut_down)?,
             _ => self.read(id)?,
         }
         Ok(())
@@ -147,10 +150,12 @@ impl World {
                     self.harm(other, End::PowerCut);
                 }
             }
-            Strike::CutOff => self.network.cut_off(id.0, self.options.nodes, &mut self.random),
+            Strike::CutOff => self
+                .network
+                .isolate(id.0, self.options.nodes, self.now_ms, &mut self.random),
             Strike::CutBetween => self.cut_between(id),
             Strike::Slow => self.slow_down(id),
-            Strike::Stop => self.let_stop(id)?,
+            Strike::Stop => self.with_running(id, Node::shut_down)?,
         }
         Ok(())
     }
@@ -170,10 +175,8 @@ impl World {
     /// One node does not hear another any more.
     fn cut_between(&mut self, id: BrokerId) {
         if let Some(other) = self.any_node() {
-            match self.random.one_in(2) {
-                true => self.network.cut_between(id.0, other.0),
-                false => self.network.cut_between(other.0, id.0),
-            }
+            let link = one_of(&mut self.random, [(id.0, other.0), (other.0, id.0)]);
+            self.network.disturb([link], self.now_ms, &mut self.random);
         }
     }
 
@@ -189,10 +192,12 @@ impl World {
     /// may lead run, as the processes that are registered, with their directories, and there is another one.
     pub(super) fn can_spare(&self, id: BrokerId) -> bool {
         let newest = &self.metadata;
-        newest.topics.partitions().all(|(.., partition)| {
+        newest.topics.partitions().all(|(topic, index, partition)| {
             let serves = |id: &BrokerId| {
                 let node = self.node(*id);
-                node.is_some_and(|node| node.serves_in(newest) && !node.lacks_directory_of(partition))
+                node.is_some_and(|node| {
+                    node.serves_in(newest) && !node.logs.lacks_dir((topic.id, index), partition)
+                })
             };
             let may_lead = || partition.isr.iter().chain(&partition.eligible_leader_replicas);
             // Who has just lost its records, and is not fenced yet, may still be proposed for what it had fetched.
@@ -210,8 +215,7 @@ impl World {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.node.is_some()) else {
             return;
         };
-        self.report.cuts += host.node.take().map_or(0, |node| node.logs.cuts);
-        host.paused_until = 0;
+        (host.node, host.paused_until, host.hung_until) = (None, 0, 0);
         host.heal();
         match end {
             End::PowerCut | End::NewDisk | End::NewMetadataDisk => {
@@ -222,7 +226,10 @@ impl World {
                 host.disks().for_each(SimDisk::restart);
                 self.report.kills += 1;
                 // Whoever waits for it hears that the connection is gone.
-                let waits = self.asked.iter().filter(|(_, asked)| asked.to == id);
+                let waits = self
+                    .asked
+                    .iter()
+                    .filter(|(_, asked)| asked.to == id && !asked.is_on_its_way);
                 for ticket in waits.map(|(ticket, _)| *ticket).collect::<Vec<_>>() {
                     self.post(1, Event::Answer(ticket, None::<Box<Answer>>));
                 }
@@ -232,7 +239,8 @@ impl World {
             let disk = SimDisk::new(self.random.bits());
             self.report.new_disks += 1;
             if end == End::NewDisk {
-                host.disk = disk;
+                let slot = usize::try_from(self.random.below(host.disks.len() as u64)).unwrap_or(0);
+                host.disks.splice(slot..=slot, [disk]);
             } else {
                 host.metadata_disk = Some(disk);
                 host.key.directory_id = Uuid((u128::from(self.random.bits()) << 64 | 1).to_be_bytes());
@@ -246,19 +254,9 @@ impl World {
         let Some(host) = self.hosts.get_mut(&id) else {
             return;
         };
-        match self.random.below(5) {
-            // A disk that fails ends the process, and with it the cache.
-            4 if self.config.setup != Setup::PageCache => {
-                let mut rate = || u32::try_from(self.random.below(10_000)).unwrap_or(0);
-                let faults = SimFaults {
-                    read_errors: rate(),
-                    write_errors: rate(),
-                    sync_errors: rate(),
-                    ..SimFaults::default()
-                };
-                host.faults = Some(faults);
-                host.disk.set_faults(faults);
-            }
+        match self.random.below(6) {
+            4 => self.break_disks(id),
+            5 => host.hung_until = self.now_ms + i64::try_from(self.random.below(8_000)).unwrap_or(0),
             0 => host.paused_until = self.now_ms + i64::try_from(self.random.below(5_000)).unwrap_or(0),
             1 => host.disk_ms = 3_000,
             2 => host.loader_ms = 5_000,
@@ -266,12 +264,28 @@ impl World {
         }
     }
 
-    fn let_stop(&mut self, id: BrokerId) -> Result<(), Violation> {
-        let life = self.hosts.get(&id).map_or(0, |host| host.life);
-        self.with_node(id, life, |node, _| {
-            node.leave();
-            Ok(())
-        })
+    /// From now on the log disks of a node fail now and then, and may fill up. That ends the process and with it the page cache.
+    pub(super) fn break_disks(&mut self, id: BrokerId) {
+        let Some(host) = self
+            .hosts
+            .get_mut(&id)
+            .filter(|_| self.config.setup != Setup::PageCache)
+        else {
+            return;
+        };
+        let mut rate = || u32::try_from(self.random.below(10_000)).unwrap_or(0);
+        let mut faults = SimFaults {
+            read_errors: rate(),
+            write_errors: rate(),
+            sync_errors: rate(),
+            ..SimFaults::default()
+        };
+        if self.random.one_in(4) {
+            faults.capacity =
+                host.disks.iter().map(SimDisk::used).max().unwrap_or(0) + self.random.below(20_000);
+        }
+        host.faults = Some(faults);
+        host.set_faults(faults);
     }
 
     /// A reader reads a little from any replica, from anywhere.
@@ -288,11 +302,7 @@ impl World {
             let end = hosted.replica.high_watermark().0.unsigned_abs();
             let from = Offset(i64::try_from(self.random.below(end + 1)).unwrap_or(0));
             if let Some((records, _)) = node.read(tp, from, Isolation::ReadUncommitted) {
-                let key = JournalKey {
-                    topic_id: hosted.topic_id,
-                    topic_partition: tp.clone(),
-                };
-                self.witness.read(&key, &numbered(&records))?;
+                self.witness.read(&hosted.journal_key(), &numbered(&records))?;
             }
         }
         Ok(())

@@ -9,19 +9,20 @@ use metadata::Image;
 use model::{BrokerId, Uuid};
 use quorum::Joining;
 use quorum::raft::ReplicaKey;
-use storage::SimDisk;
+use storage::{SimDisk, SimFaults};
 
 use super::super::node::{Node, voter};
 use super::super::setup::{Setup, one_of};
 use super::{Answer, Asker, Change, End, Event, Flight, Question, World};
-use crate::clients::FLEETING;
-use crate::history::{Violation, must};
+use crate::records::FLEETING;
+use crate::violation::{Violation, must};
 
 /// A kind of work.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Work {
     Moves,
     Disks,
+    DirMoves,
     Voters,
 }
 
@@ -43,6 +44,7 @@ impl World {
         let all = [
             works.moves.then_some(Work::Moves),
             works.disks.then_some(Work::Disks),
+            works.dir_moves.then_some(Work::DirMoves),
             works.voters.map(|_| Work::Voters),
         ];
         for work in all.into_iter().flatten() {
@@ -58,13 +60,18 @@ impl World {
         let most_ms = match work {
             Work::Moves => one_of(&mut self.random, [50, 300, 1_200]),
             Work::Disks => 3_000,
-            Work::Voters => 500,
+            Work::DirMoves | Work::Voters => 500,
         };
         let pause_ms = 1 + self.within(most_ms);
         self.post(pause_ms, Event::Operate(work));
         let waits = self.asked.values().any(|it| it.asker == Asker::Operator(work));
         match work {
             Work::Disks => return self.fail_disk(),
+            Work::DirMoves => {
+                return self
+                    .any_node()
+                    .map_or(Ok(()), |id| self.with_running(id, Node::move_replica));
+            }
             _ if waits => {}
             Work::Moves => self.move_partition(),
             Work::Voters => self.change_voters(),
@@ -147,7 +154,7 @@ impl World {
             );
         }
         for node in self.ids().into_iter().filter_map(|id| self.node(id)) {
-            let left = node.left_over();
+            let left = node.logs.left_over();
             must!(
                 matches!(left, Ok(None)),
                 "node {} has kept a folder: {left:?}",
@@ -157,7 +164,7 @@ impl World {
         Ok(())
     }
 
-    /// The disk with the logs of a node fails, and its process goes on. Some time later it is back, or an empty one is.
+    /// One of the two log disks of a node fails, and its process goes on. Some time later it is back, or an empty one is.
     fn fail_disk(&mut self) -> Result<(), Violation> {
         let id = self.any_node();
         let Some(id) = id.filter(|id| self.node(*id).is_some_and(Node::serves)) else {
@@ -169,26 +176,36 @@ impl World {
             return Ok(());
         };
         // After a failed sync a page may be in the cache and nowhere else.
-        let keeps_cache = host.faults.is_none() && self.random.one_in(3);
-        host.heal();
+        let (keeps_cache, slot) = (
+            host.faults.is_none() && self.random.one_in(3),
+            usize::from(self.random.one_in(2)),
+        );
+        let Some(disk) = host.disks.get_mut(slot) else {
+            return Ok(());
+        };
+        disk.set_faults(SimFaults::default());
         match keeps_cache {
-            true => host.disk.restart(),
-            false => host.disk.crash(),
+            true => disk.restart(),
+            false => disk.crash(),
         }
         if is_lost {
-            host.disk = SimDisk::new(self.random.bits());
+            *disk = SimDisk::new(self.random.bits());
             self.report.new_disks += 1;
         }
         let (life, most_ms) = (host.life, one_of(&mut self.random, [100, 1_000, 3_000]));
-        let after_ms = self.within(most_ms);
-        self.post(after_ms, Event::Mount(id, life));
-        self.with_node(id, life, Node::lose_directory)
+        let (after_ms, rebuild_delay_ms) = (self.within(most_ms), Some(300).filter(|_| is_lost));
+        self.post(after_ms, Event::Mount(id, life, slot));
+        self.with_node(id, life, |node, now_ms| {
+            node.fail_dir(slot, rebuild_delay_ms, now_ms)
+        })
     }
 
-    pub(super) fn mount(&mut self, id: BrokerId, life: u64) -> Result<(), Violation> {
-        match self.hosts.get(&id).map(|host| host.disk.clone()) {
-            Some(disk) => self.with_node(id, life, |node, now_ms| node.mount(disk, now_ms)),
-            None => Ok(()),
+    pub(super) fn mount(&mut self, id: BrokerId, life: u64, slot: usize) {
+        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.life == life) else {
+            return;
+        };
+        if let Some((node, disk)) = host.node.as_mut().zip(host.disks.get(slot)) {
+            node.logs.mount(slot, disk.clone());
         }
     }
 

@@ -1,10 +1,9 @@
 //! The end of a seed: nothing fails any more, and everything has to come to rest, and to be the same everywhere.
 
-use storage::JournalKey;
-
+use super::super::witness::bytes_from;
 use super::faults::End;
 use super::{Producer, World};
-use crate::history::{Violation, must};
+use crate::violation::{Violation, must};
 
 /// How long everything may take to come to rest once nothing fails any more: a share group may have thousands of records left.
 const REST_MS: i64 = 120_000;
@@ -38,7 +37,7 @@ impl World {
     /// Goes on, with no node slow, for as long as there is a reason.
     fn run_without_faults(&mut self, unrest: fn(&World) -> Option<String>) -> Result<(), Violation> {
         for host in self.hosts.values_mut() {
-            host.paused_until = 0;
+            (host.paused_until, host.hung_until) = (0, 0);
             (host.disk_ms, host.loader_ms) = (self.pace.disk_ms, self.pace.loader_ms);
         }
         let until = self.now_ms + REST_MS;
@@ -110,18 +109,27 @@ impl World {
                 other.image
             );
         }
-        for node in nodes() {
+        for (node, life) in self
+            .hosts
+            .values()
+            .filter_map(|host| Some((host.node.as_ref()?, host.life)))
+        {
             for (tp, hosted) in &node.logs.partitions {
-                let key = JournalKey {
-                    topic_id: hosted.topic_id,
-                    topic_partition: tp.clone(),
-                };
-                let (end, committed) = (hosted.replica.log().log_end_offset(), self.witness.count(&key));
-                must!(
-                    usize::try_from(end.0) == Ok(committed),
-                    "{tp} ends at {end} at node {}, where {committed} records are committed",
-                    node.id
-                );
+                self.witness.check_replica((node.id, life), hosted)?;
+                let log = hosted.replica.log();
+                let next = nodes()
+                    .filter(|other| other.id > node.id)
+                    .find_map(|it| it.logs.partitions.get(tp));
+                if let Some(other) = next
+                    .map(|it| it.replica.log())
+                    .filter(|_| !log.config().cleanup.compact)
+                {
+                    let from = log.log_start_offset().max(other.log_start_offset());
+                    must!(
+                        bytes_from(log, from)? == bytes_from(other, from)?,
+                        "the replicas of {tp} differ in their bytes"
+                    );
+                }
             }
         }
         Ok(())

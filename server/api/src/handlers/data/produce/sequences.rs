@@ -4,6 +4,7 @@
 use broker_replicas::{HostedPartition, Sequence};
 use model::ErrorCode;
 use model::acl::Operation;
+use node::sequences::is_retriable;
 use replication::AppendRefused;
 use storage::AppendError;
 use wire::Str;
@@ -21,21 +22,16 @@ pub(super) fn refuse(
     batch: Option<Sequence>,
     refused: &AppendRefused,
 ) -> PartitionProduceResponse {
-    match refused {
-        AppendRefused::Leader(_)
-        | AppendRefused::NotEnoughReplicas { .. }
-        | AppendRefused::Log(AppendError::Disk(_)) => note_refused(partition, batch),
-        AppendRefused::Log(AppendError::OutOfOrderSequence { expected, .. }) => {
-            if batch.is_some_and(|batch| partition.follows_refused(batch, *expected)) {
-                return PartitionProduceResponse {
-                    error_message: Some(Str::from_static(
-                        "an earlier batch from this producer was rejected; retry both batches",
-                    )),
-                    ..failed(index, ErrorCode::NotEnoughReplicas)
-                };
-            }
-        }
-        AppendRefused::Log(_) => {}
+    if is_retriable(refused) {
+        note_refused(partition, batch);
+    } else if let AppendRefused::Log(AppendError::OutOfOrderSequence { expected, .. }) = refused
+        && batch.is_some_and(|batch| partition.follows_refused(batch, *expected))
+    {
+        let message = "an earlier batch from this producer was rejected; retry both batches";
+        return PartitionProduceResponse {
+            error_message: Some(Str::from_static(message)),
+            ..failed(index, ErrorCode::NotEnoughReplicas)
+        };
     }
     not_appended(index, refused)
 }
@@ -46,20 +42,12 @@ pub(super) fn note_refused(partition: &HostedPartition, batch: Option<Sequence>)
     }
 }
 
-pub(super) fn sequence_of(header: &BatchHeader) -> Option<Sequence> {
-    header.has_producer().then_some(Sequence {
-        producer_id: header.producer_id,
-        epoch: header.producer_epoch,
-        first: header.base_sequence,
-    })
-}
-
 /// Notes a batch that is refused before it reaches a partition.
 #[cold]
 pub(super) fn note_not_hosted(guide: &Guide, topic: Named<'_>, data: &PartitionProduceData) {
     let records = data.records.as_ref().and_then(|records| records.to_bytes().ok());
     let header = records.and_then(|records| BatchHeader::parse(&records).ok());
-    if let Some(batch) = header.as_ref().and_then(sequence_of) {
+    if let Some(batch) = header.as_ref().and_then(Sequence::of) {
         guide.replicas.early_batches.note((topic, data.index), batch);
     }
 }

@@ -1,5 +1,4 @@
-//! The coordinator of groups, and its errands to the share coordinator: what `server/coordinators/src/coordinators/groups.rs` and
-//! `group_errands.rs` do.
+//! Passes requests to the group coordinator, and its requests to the share coordinator.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -15,7 +14,7 @@ use super::super::{Answer, Flight, Moment, Node, Order, Question, Ticket};
 use super::{Chore, PAUSE_MS, Token, WRITE_TIMEOUT_MS};
 use crate::cluster::clients::{BEAT_MS, CHANGELOG, INPUT, SESSION_MS};
 use crate::cluster::messages::OfGroup;
-use crate::plant::Plant;
+use planted::Plant;
 
 const TIMING: Timing = Timing {
     session_timeout_ms: SESSION_MS,
@@ -87,7 +86,7 @@ pub(super) fn config(catalog: Arc<dyn Catalog>) -> GroupConfig {
 impl Node {
     /// A member asks the coordinator.
     pub(in super::super) fn asked_of_group(&mut self, ticket: Ticket, mut asked: OfGroup, now_ms: i64) {
-        if self.has(Plant::AssignBeforeRevoked) {
+        if Plant::AssignBeforeRevoked.is_planted() {
             match &mut asked {
                 OfGroup::Consumer(request) => request.owned = Some(coordinator::Partitions::new()),
                 OfGroup::Streams(request) => request.owned = Some(coordinator::Tasks::new()),
@@ -189,7 +188,7 @@ impl Node {
 
     /// Has the state of share partitions begun, for as long as their group wants that, and then tells the group.
     pub(super) fn run_errand(&mut self, now_ms: i64) {
-        let is_due = |(_, chore, _): &mut (_, Chore<_>, _)| chore.due_ms().is_some_and(|due| due <= now_ms);
+        let is_due = |(_, chore, _): &mut (_, Chore, _)| chore.due_ms().is_some_and(|due| due <= now_ms);
         let Some((errand, mut chore, setbacks)) = self.coordinators.errand.take_if(is_due) else {
             return;
         };

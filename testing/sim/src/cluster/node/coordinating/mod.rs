@@ -1,28 +1,24 @@
 //! The coordinators of a node, and what it does for them and for share groups as the leader of other partitions.
 //!
-//! Each internal topic has one partition. Whatever a machine says gathers at its seat; [`Node::coordinate`] passes it on, and
+//! Each internal topic has one partition. Whatever a machine says gathers in its [`HostedShard`]; [`Node::coordinate`] passes it on, and
 //! begins what has become due.
 
 mod groups;
-mod seat;
+mod hosted_shard;
 mod sharing;
 mod transactions;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
-use coordinator::{
-    Admissions, Ending, Errand, GroupShard, PartitionId, Setback, ShareShard, TransactionPartition,
-    TransactionShard,
-};
+use coordinator::{Admissions, Errand, GroupShard, PartitionId, Setback, ShareShard, TransactionShard};
 use model::{BrokerId, CONSUMER_OFFSETS, LeaderEpoch, SHARE_GROUP_STATE, TRANSACTION_STATE, TopicPartition};
+use node::markers::{AttemptId, MarkerWriter};
 use storage::JournalKey;
 
-use self::seat::Seat;
+use self::hosted_shard::HostedShard;
 use self::sharing::Shared;
 use super::{Alarm, Answer, Moment, Node, Order, Ticket};
-use crate::halt::Halt;
-use crate::plant::Planted;
+use crate::violation::Halt;
 
 /// After an attempt that failed, and may go well the next time.
 const PAUSE_MS: i64 = 100;
@@ -34,8 +30,8 @@ const WRITE_TIMEOUT_MS: i32 = 1_000;
 enum Token {
     /// Who has asked.
     Ticket(Ticket),
-    /// The chore of this number, which has said that all its markers are written.
-    Completion(u64),
+    /// The marker writer.
+    Completion(AttemptId),
     /// This node, which fetches an errand.
     Errand,
     /// The witness.
@@ -44,17 +40,17 @@ enum Token {
 }
 
 /// Something that others are asked for, part by part, until all of it is done.
-struct Chore<K> {
+struct Chore {
     /// Answers that are meant for an earlier one do not count.
     number: u64,
-    left: BTreeSet<K>,
+    left: BTreeSet<PartitionId>,
     /// Questions under way.
     asking: usize,
     not_before_ms: i64,
 }
 
-impl<K: Ord> Chore<K> {
-    fn new(last: &mut u64, left: BTreeSet<K>) -> Chore<K> {
+impl Chore {
+    fn new(last: &mut u64, left: BTreeSet<PartitionId>) -> Chore {
         *last += 1;
         Chore {
             number: *last,
@@ -70,7 +66,7 @@ impl<K: Ord> Chore<K> {
     }
 
     /// A question has ended, with a part done or not.
-    fn heard(&mut self, done: Option<&K>, now_ms: i64) {
+    fn heard(&mut self, done: Option<&PartitionId>, now_ms: i64) {
         self.asking -= 1;
         match done {
             Some(part) => drop(self.left.remove(part)),
@@ -81,16 +77,16 @@ impl<K: Ord> Chore<K> {
 
 /// See the module.
 pub(super) struct Coordinators {
-    groups: Seat<GroupShard<Token>>,
-    transactions: Seat<TransactionShard<Token>>,
-    states: Seat<ShareShard<Token>>,
+    groups: HostedShard<GroupShard<Token>>,
+    transactions: HostedShard<TransactionShard<Token>>,
+    states: HostedShard<ShareShard<Token>>,
     /// This node may lead other partitions than when it looked last.
     pub(super) has_new_roles: bool,
     admissions: BTreeMap<TopicPartition, Admissions>,
-    /// The transactions whose markers are being written, by their ids.
-    endings: BTreeMap<Arc<str>, (Arc<Ending>, Chore<TransactionPartition>)>,
+    /// Each partition has a connection of its own, so that a request has one marker.
+    markers: MarkerWriter<(usize, i32)>,
     /// The state that the share group is having begun.
-    errand: Option<(Errand, Chore<PartitionId>, BTreeMap<PartitionId, Setback>)>,
+    errand: Option<(Errand, Chore, BTreeMap<PartitionId, Setback>)>,
     shared: BTreeMap<JournalKey, Shared>,
     last_chore: u64,
     /// When the next alarm comes.
@@ -98,14 +94,14 @@ pub(super) struct Coordinators {
 }
 
 impl Coordinators {
-    pub(super) fn new(planted: Planted) -> Coordinators {
+    pub(super) fn new() -> Coordinators {
         Coordinators {
-            groups: Seat::new(CONSUMER_OFFSETS, planted),
-            transactions: Seat::new(TRANSACTION_STATE, planted),
-            states: Seat::new(SHARE_GROUP_STATE, planted),
+            groups: HostedShard::new(CONSUMER_OFFSETS),
+            transactions: HostedShard::new(TRANSACTION_STATE),
+            states: HostedShard::new(SHARE_GROUP_STATE),
             has_new_roles: false,
             admissions: BTreeMap::new(),
-            endings: BTreeMap::new(),
+            markers: MarkerWriter::new(|topic, index| (topic.len(), index)),
             errand: None,
             shared: BTreeMap::new(),
             last_chore: 0,
@@ -123,14 +119,14 @@ impl Coordinators {
 
     fn next_deadline(&self) -> Option<i64> {
         let seats = [
-            self.groups.deadline(),
-            self.transactions.deadline(),
-            self.states.deadline(),
+            self.groups.deadline,
+            self.transactions.deadline,
+            self.states.deadline,
+            self.markers.next_deadline_ms(),
             self.errand.as_ref().and_then(|(_, chore, _)| chore.due_ms()),
         ];
-        let endings = self.endings.values().map(|(_, chore)| chore.due_ms());
         let shared = self.shared.values().map(Shared::due_ms);
-        seats.into_iter().chain(endings).chain(shared).flatten().min()
+        seats.into_iter().chain(shared).flatten().min()
     }
 }
 
@@ -140,9 +136,9 @@ impl Node {
         let own = &mut self.coordinators;
         if std::mem::take(&mut own.has_new_roles) {
             let catalog = || groups::catalog(&self.image);
-            own.groups.take(&self.logs, || groups::config(catalog()))?;
-            own.transactions.take(&self.logs, transactions::config)?;
-            own.states.take(&self.logs, || sharing::config(catalog()))?;
+            own.groups.load(&self.logs, || groups::config(catalog()))?;
+            own.transactions.load(&self.logs, transactions::config)?;
+            own.states.load(&self.logs, || sharing::config(catalog()))?;
         }
         let began = [
             own.groups.keep_up(&mut self.logs, now_ms),
@@ -153,7 +149,7 @@ impl Node {
             self.orders.push(Order::Happened(Moment::Coordinates));
         }
         loop {
-            self.carry_out_endings(now_ms);
+            self.write_markers(now_ms);
             self.run_errand(now_ms);
             self.keep_shares(now_ms);
             if !self.coordinators.has_news() {

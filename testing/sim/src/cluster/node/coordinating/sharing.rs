@@ -1,5 +1,5 @@
-//! What the share group has of the partitions that are led here, and the share coordinator that keeps it: what
-//! `server/coordinators/src/share_partitions` does, without sessions and dead letters.
+//! Drives [`SharePartition`] for the partitions that are led here, and passes requests to the share coordinator. There are no
+//! share sessions and no dead letters.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use storage::{FirstBatch, JournalKey};
 use super::super::{Answer, Flight, Moment, Node, Order, Question, Ticket};
 use super::{PAUSE_MS, Token, WRITE_TIMEOUT_MS};
 use crate::cluster::clients::GROUP;
-use crate::plant::Plant;
+use planted::Plant;
 
 /// No record is given up for having been delivered too often: each has to be acknowledged in the end.
 const RULES: Rules = Rules {
@@ -128,7 +128,7 @@ impl Node {
         said: &[Acknowledgement],
         now_ms: i64,
     ) {
-        let is_hasty = self.has(Plant::AcknowledgeBeforeDurable);
+        let is_hasty = Plant::AcknowledgeBeforeDurable.is_planted();
         let Some(shared) = self.coordinators.shared.get_mut(key) else {
             return self.answer(ticket, Answer::Elsewhere);
         };

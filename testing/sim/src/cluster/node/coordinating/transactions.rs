@@ -1,22 +1,21 @@
-//! Transactions: their coordinator, the way of their records into a partition, and their markers. What
-//! `server/api/src/handlers/data/produce/enlisting.rs`, `replicas/attempts.rs` and `coordinators/endings.rs` do.
-
-use std::sync::Arc;
+//! Passes requests to the transaction coordinator, verifies transactional records, and drives [`node::markers`].
 
 use coordinator::{
     AddPartitions, Ending, GroupError, TransactionConfig, TransactionError, TransactionEvent,
     TransactionPartition, TransactionState, TransactionVersion, WriteError,
 };
 use model::{CONSUMER_OFFSETS, ErrorCode, TRANSACTION_STATE, TopicPartition};
+use node::markers::{AttemptId, Command};
+use planted::Plant;
 use replication::Acks;
-use storage::{JournalKey, Origin};
+use storage::Origin;
 use wire::records::{BatchBuilder, ControlRecordType, EndTransactionMarker};
 
 use super::super::{Answer, Flight, Moment, Node, Order, Question, Ticket};
-use super::{Chore, PAUSE_MS, Token, WRITE_TIMEOUT_MS};
+use super::{Token, WRITE_TIMEOUT_MS};
 use crate::cluster::messages::{Enlisting, OfTransaction, Transactional, Written};
-use crate::halt::{Halt, halt};
-use crate::plant::Plant;
+use crate::records::log_time;
+use crate::violation::{Halt, halt};
 
 pub(super) fn config() -> TransactionConfig {
     TransactionConfig {
@@ -34,7 +33,7 @@ impl Node {
         mut asked: OfTransaction,
         now_ms: i64,
     ) {
-        if self.has(Plant::NoEpochBump)
+        if Plant::NoEpochBump.is_planted()
             && let OfTransaction::End(request) = &mut asked
         {
             request.version = TransactionVersion::V1;
@@ -70,87 +69,76 @@ impl Node {
         for (token, epoch, answer) in std::mem::take(&mut self.coordinators.transactions.answers) {
             match token {
                 Token::Ticket(ticket) => self.answer(ticket, Answer::Transaction(epoch, answer)),
-                Token::Completion(number) => {
-                    // Once it is complete, the coordinator awaits it no more.
-                    if let Some(chore) = self.ending(number) {
-                        chore.heard(None, now_ms);
-                    }
-                }
+                Token::Completion(id) => self.coordinators.markers.completed(&id, Some(&answer), now_ms),
                 Token::Errand | Token::Look | Token::Nobody => {}
             }
         }
-        let own = &mut self.coordinators;
-        for event in std::mem::take(&mut own.transactions.events) {
+        for event in std::mem::take(&mut self.coordinators.transactions.events) {
             if let TransactionEvent::Ended(ending) = event {
-                let chore = Chore::new(&mut own.last_chore, ending.partitions.clone());
-                own.endings.insert(ending.id.clone(), (Arc::new(ending), chore));
+                self.coordinators.markers.add(ending);
                 self.orders.push(Order::Happened(Moment::Decided));
             }
         }
     }
 
-    fn ending(&mut self, number: u64) -> Option<&mut Chore<TransactionPartition>> {
-        let mut chores = self.coordinators.endings.values_mut().map(|(_, chore)| chore);
-        chores.find(|chore| chore.number == number)
-    }
-
-    /// Has markers written where they lack, and tells the coordinator once none does.
-    pub(super) fn carry_out_endings(&mut self, now_ms: i64) {
-        let is_due = |chore: &Chore<_>| chore.due_ms().is_some_and(|due| due <= now_ms);
-        if !self.coordinators.endings.values().any(|(_, chore)| is_due(chore)) {
-            return;
-        }
-        let mut endings = std::mem::take(&mut self.coordinators.endings);
-        let shard = self.coordinators.transactions.serving();
-        endings.retain(|_, (ending, _)| shard.is_some_and(|(shard, _)| shard.awaits(ending)));
-        for (ending, chore) in endings.values_mut().filter(|(_, chore)| is_due(chore)) {
-            if chore.left.is_empty() {
-                let (seat, token) = (
-                    &mut self.coordinators.transactions,
-                    Token::Completion(chore.number),
-                );
-                seat.decide(&mut self.logs, now_ms, |shard, now| {
-                    shard.marked(now, ending, token)
-                });
-                chore.asking += 1;
-            }
-            for place in &chore.left {
-                let Some((leader, _)) = self.leader_of(&place.0, place.1) else {
-                    chore.not_before_ms = now_ms + PAUSE_MS;
-                    continue;
-                };
-                let question = Question::Mark(ending.clone(), TopicPartition::new(place.0.clone(), place.1));
-                let flight = Flight::Marker(chore.number, place.clone());
-                self.orders.push(Order::Ask(leader, flight, question));
-                chore.asking += 1;
+    pub(super) fn write_markers(&mut self, now_ms: i64) {
+        let (markers, shard) = (
+            &mut self.coordinators.markers,
+            &mut self.coordinators.transactions,
+        );
+        let is_awaited = |ending: &Ending| shard.serving().is_some_and(|(it, _)| it.awaits(ending));
+        for command in markers.poll(now_ms, &self.image, is_awaited) {
+            match command {
+                Command::Write(id, (leader, _), ending, partitions) => {
+                    for partition in partitions {
+                        let question = Question::Mark(
+                            ending.clone(),
+                            TopicPartition::new(partition.0.clone(), partition.1),
+                        );
+                        self.orders.push(Order::Ask(
+                            leader,
+                            Flight::Marker(id.clone(), partition),
+                            question,
+                        ));
+                    }
+                }
+                Command::Cancel(id) => {
+                    let flight = Flight::Marker(id, TransactionPartition::default());
+                    self.orders
+                        .extend([Order::Abandon(flight), Order::Happened(Moment::MarkerRerouted)]);
+                }
+                Command::Complete(id, ending) => {
+                    let token = Token::Completion(id.clone());
+                    if !shard.decide(&mut self.logs, now_ms, |it, now| it.marked(now, &ending, token)) {
+                        markers.completed(&id, None, now_ms);
+                    }
+                }
             }
         }
-        self.coordinators.endings = endings;
     }
 
-    /// A leader has answered about a marker. None lacks where the producer has gone on.
+    /// A leader has responded to a marker.
     pub(in super::super) fn marked(
         &mut self,
-        number: u64,
-        place: &TransactionPartition,
+        id: &AttemptId,
+        partition: TransactionPartition,
         answer: Option<Answer>,
         now_ms: i64,
     ) {
-        let is_done = match answer {
-            Some(Answer::Produced(Ok(_))) => true,
-            Some(Answer::Produced(Err(code))) => matches!(
-                code,
-                ErrorCode::NotEnoughReplicasAfterAppend | ErrorCode::InvalidProducerEpoch
-            ),
-            Some(Answer::Group(_, answer)) => matches!(
-                *answer,
-                coordinator::Answer::Marked(Ok(()) | Err(GroupError::Write(WriteError::ProducerFenced)))
-            ),
-            _ => false,
+        let code = match answer {
+            Some(Answer::Produced(result)) => result.err().unwrap_or(ErrorCode::None),
+            Some(Answer::Group(_, answer)) => match *answer {
+                coordinator::Answer::Marked(Ok(())) => ErrorCode::None,
+                coordinator::Answer::Marked(Err(GroupError::Write(WriteError::ProducerFenced))) => {
+                    ErrorCode::InvalidProducerEpoch
+                }
+                _ => ErrorCode::NotLeaderOrFollower,
+            },
+            _ => ErrorCode::RequestTimedOut,
         };
-        if let Some(chore) = self.ending(number) {
-            chore.heard(is_done.then_some(place), now_ms);
-        }
+        self.coordinators
+            .markers
+            .written(id, &[(partition, code)], now_ms);
     }
 
     /// A coordinator has a transaction ended in a partition.
@@ -165,7 +153,7 @@ impl Node {
             self.answer(ticket, Answer::Elsewhere);
             return Ok(());
         };
-        let (producer, topic_id) = (ending.producer, hosted.topic_id);
+        let (producer, topic_id) = (ending.producer, hosted.key.0);
         let is_open = || {
             hosted
                 .replica
@@ -190,13 +178,14 @@ impl Node {
             });
             return Ok(());
         }
-        let batch = BatchBuilder::end_transaction(marker, producer.id, producer.epoch, now_ms);
+        let batch = BatchBuilder::end_transaction(marker, producer.id, producer.epoch, log_time(now_ms));
         let batch = batch.and_then(BatchBuilder::build).map_err(halt)?;
-        let key = JournalKey {
-            topic_id,
-            topic_partition: tp,
-        };
-        self.produce(ticket, (&key, Origin::Coordinator, Acks::All), &batch, now_ms);
+        self.produce(
+            ticket,
+            ((topic_id, tp.partition), Origin::Coordinator, Acks::All),
+            &batch,
+            now_ms,
+        );
         Ok(())
     }
 
@@ -207,7 +196,9 @@ impl Node {
             return self.answer(ticket, Answer::Elsewhere);
         };
         let (producer, joins) = (asked.producer, asked.version == TransactionVersion::V2);
-        if log.is_in_transaction(producer.id, producer.epoch) || (!joins && self.has(Plant::NoVerification)) {
+        if log.is_in_transaction(producer.id, producer.epoch)
+            || (!joins && Plant::NoVerification.is_planted())
+        {
             return self.admit(ticket, asked, now_ms);
         }
         // One that was replaced, and has not heard of it, would vouch for a transaction that its successor has ended here.
@@ -272,11 +263,8 @@ impl Node {
     fn admit(&mut self, ticket: Ticket, asked: Transactional, now_ms: i64) {
         match asked.written {
             Written::Records(topic_id, batch) => {
-                let key = JournalKey {
-                    topic_id,
-                    topic_partition: asked.tp,
-                };
-                self.produce(ticket, (&key, Origin::Client, Acks::All), &batch, now_ms);
+                let key = (topic_id, asked.tp.partition);
+                self.produce(ticket, (key, Origin::Client, Acks::All), &batch, now_ms);
             }
             Written::Offsets(offsets) => self.decide_for_group(ticket, now_ms, |shard, now, token| {
                 shard.commit_in_transaction(now, offsets, asked.producer, token)

@@ -1,0 +1,73 @@
+//! Replicas that have lost records in a broker that keeps its epoch. Kafka has no counterpart: it needs a restart.
+//!
+//! Such a replica is not served until the metadata shows that nothing relies on its records: it is neither in the ISR nor eligible
+//! (M15), and has not fetched in the current leader epoch (M5). Our controllers arrange both when they are told. Apache Kafka's do
+//! not, and the replica then waits for a restart of its broker.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use metadata::Image;
+use metadata::image::Partition;
+use model::{BrokerId, LeaderEpoch};
+use replication::is_counted_on;
+
+use crate::{PartitionKey, partition_in};
+
+/// The doubts of one broker.
+#[derive(Debug)]
+pub struct Doubts {
+    broker: BrokerId,
+    /// The last leader epoch in which a replica of a failed directory was in use.
+    used_until: BTreeMap<PartitionKey, LeaderEpoch>,
+    open: BTreeSet<PartitionKey>,
+    has_news: bool,
+}
+
+impl Doubts {
+    /// Starts without any.
+    pub fn new(broker: BrokerId) -> Doubts {
+        Doubts {
+            broker,
+            used_until: BTreeMap::new(),
+            open: BTreeSet::new(),
+            has_news: false,
+        }
+    }
+
+    /// These replicas were closed before this image.
+    pub(super) fn note_last_use(&mut self, image: &Image, keys: &[PartitionKey]) {
+        self.used_until
+            .retain(|key, _| partition_in(image, *key).is_some());
+        let epoch = |key: &PartitionKey| Some((*key, partition_in(image, *key)?.leader_epoch));
+        self.used_until.extend(keys.iter().filter_map(epoch));
+    }
+
+    /// Whether a replica may be served with fewer records than it had. If not, it becomes an open doubt.
+    pub fn may_serve(&mut self, key: PartitionKey, partition: &Partition) -> bool {
+        let is_relied_on = is_counted_on(partition, self.broker, self.used_until.get(&key).copied());
+        self.has_news |= is_relied_on && self.open.insert(key);
+        !is_relied_on
+    }
+
+    /// Whether a doubt was opened since the last call, so that the lifecycle should wake up.
+    pub fn take_news(&mut self) -> bool {
+        std::mem::take(&mut self.has_news)
+    }
+
+    /// The replicas that wait for the controller.
+    pub fn open(&mut self, image: &Image) -> Vec<PartitionKey> {
+        self.open.retain(|key| {
+            let until = self.used_until.get(key).copied();
+            partition_in(image, *key).is_some_and(|it| is_counted_on(it, self.broker, until))
+        });
+        self.open.iter().copied().collect()
+    }
+
+    /// The doubts of a starting broker: the replicas that are still relied on, although their directory is lost.
+    pub fn at_start(&self, image: &Image, slots: &[impl super::DirSlot]) -> Vec<PartitionKey> {
+        let lost = image.topics.partitions().filter(|(.., partition)| {
+            is_counted_on(partition, self.broker, None) && super::has_lost_dir(slots, partition, self.broker)
+        });
+        lost.map(|(topic, index, _)| (topic.id, index)).collect()
+    }
+}

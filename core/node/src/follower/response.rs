@@ -1,0 +1,176 @@
+//! What one partition's part of a fetch response does to its log: append or truncate. Kafka:
+//! `ReplicaFetcherThread.processPartitionData` and `AbstractFetcherThread.truncateOnFetchResponse`.
+
+use bytes::Bytes;
+use model::{ErrorCode, LeaderEpoch, Offset};
+use planted::Plant;
+use replication::{CutRefused, FollowRefused, FollowerPosition, Following, LeadersMarks};
+use storage::EpochEnd;
+use wire::messages::fetch::{FetchResponse, PartitionData};
+
+use crate::PartitionKey;
+use crate::truncation::Truncation;
+
+/// A log that follows a leader. `asked` is the leader and the offset of the fetch: if either has changed, nothing is done.
+pub trait FollowerLog {
+    /// Calls [`replication::Replica::append_fetched`].
+    fn append(
+        &mut self,
+        asked: (Following, Offset),
+        records: &Bytes,
+        marks: LeadersMarks,
+    ) -> Result<(), FollowRefused>;
+    /// Calls [`replication::Replica::diverges_at`]; `None` if the replica is gone.
+    fn diverges_at(&self, leaders: EpochEnd) -> Option<Offset>;
+    /// Calls [`truncate`](crate::truncation::truncate) until it is done.
+    fn truncate(&mut self, asked: (Following, Offset), truncation: Truncation) -> Result<(), CutRefused>;
+    /// Whether its directory is too full for more of its records.
+    fn lacks_room(&self) -> bool;
+    /// Reports a problem with a fetch from this leader.
+    fn report(&mut self, leader: Following, problem: Problem);
+}
+
+/// Something for the broker's log.
+#[derive(Debug)]
+pub enum Problem {
+    /// The leader responded with an error; `None` for an unknown code.
+    Error(Option<ErrorCode>),
+    /// The log is replicated again from its start, for this reason.
+    Restarts(FollowRefused),
+    /// The records could not be appended.
+    NotAppended(FollowRefused),
+}
+
+/// What a response did to a log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Applied {
+    /// The next fetch has a new position to report.
+    Changed,
+    /// The same, and the log start offset has to be checkpointed first.
+    StartAdvanced,
+    /// Nothing.
+    Unchanged,
+    /// The log ends outside the leader's.
+    OutOfRange,
+    /// It failed, and the partition is fetched again after a backoff.
+    Delayed,
+}
+
+/// The parts of a response that have neither an error nor a diverging epoch.
+pub fn matching_parts(response: &FetchResponse) -> impl Iterator<Item = (PartitionKey, &PartitionData)> {
+    let topics = response.responses.iter();
+    let all = topics.flat_map(|topic| {
+        topic
+            .partitions
+            .iter()
+            .map(|it| ((topic.topic_id, it.partition_index), it))
+    });
+    all.filter(|(_, it)| it.error_code == 0 && it.diverging_epoch.epoch < 0)
+}
+
+/// Applies the response to a fetch from the position `sent`.
+pub fn apply(log: &mut dyn FollowerLog, sent: &FollowerPosition, data: PartitionData) -> Applied {
+    match ErrorCode::from_code(data.error_code) {
+        Some(ErrorCode::None) if data.diverging_epoch.epoch >= 0 => {
+            let leaders = EpochEnd {
+                leader_epoch: LeaderEpoch(data.diverging_epoch.epoch),
+                end_offset: Offset(data.diverging_epoch.end_offset),
+            };
+            let offset = match Plant::CompareOnce.is_planted() {
+                true => Some(leaders.end_offset.min(sent.log_end_offset)),
+                false => log.diverges_at(leaders),
+            };
+            offset.map_or(Applied::Delayed, |offset| {
+                truncate(log, sent, Truncation::To(offset))
+            })
+        }
+        Some(ErrorCode::None) => append(log, sent, data),
+        Some(ErrorCode::OffsetOutOfRange) => Applied::OutOfRange,
+        code => {
+            log.report(sent.following, Problem::Error(code));
+            Applied::Delayed
+        }
+    }
+}
+
+pub(super) fn truncate(
+    log: &mut dyn FollowerLog,
+    sent: &FollowerPosition,
+    truncation: Truncation,
+) -> Applied {
+    match log.truncate(sent.asked(), truncation) {
+        Ok(()) | Err(CutRefused::Overtaken) => Applied::Changed,
+        Err(_) => Applied::Delayed,
+    }
+}
+
+fn append(log: &mut dyn FollowerLog, sent: &FollowerPosition, data: PartitionData) -> Applied {
+    let Ok(records) = data
+        .records
+        .map_or(Ok(Bytes::new()), |records| records.to_bytes())
+    else {
+        return Applied::Delayed;
+    };
+    // A full directory still takes the offsets: they let retention make room.
+    let lacks_room = !records.is_empty() && log.lacks_room();
+    let records = if lacks_room { Bytes::new() } else { records };
+    let marks = LeadersMarks {
+        high_watermark: Offset(data.high_watermark),
+        log_start_offset: Offset(data.log_start_offset),
+    };
+    let mut appended = log.append(sent.asked(), &records, marks);
+    if let Err(FollowRefused::InsideOfBatch(base) | FollowRefused::Uncompared(base)) = appended
+        && log.truncate(sent.asked(), Truncation::RestartAt(base)).is_ok()
+    {
+        appended = log.append((sent.following, base), &records, marks);
+    }
+    match appended {
+        Ok(()) if marks.log_start_offset > sent.log_start_offset => Applied::StartAdvanced,
+        Ok(()) if lacks_room => Applied::Delayed,
+        Ok(()) if records.is_empty() => Applied::Unchanged,
+        Ok(()) | Err(FollowRefused::Overtaken) => Applied::Changed,
+        Err(FollowRefused::EmptyEpoch { .. }) => truncate(log, sent, Truncation::To(sent.log_end_offset)),
+        Err(reason @ FollowRefused::CompactedPast(start)) => {
+            log.report(sent.following, Problem::Restarts(reason));
+            truncate(log, sent, Truncation::RestartAt(start))
+        }
+        Err(refused) => {
+            log.report(sent.following, Problem::NotAppended(refused));
+            Applied::Delayed
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Uuid;
+    use wire::messages::fetch::FetchableTopicResponse;
+
+    use super::*;
+
+    #[test]
+    fn a_leader_has_not_counted_a_partition_with_an_error_or_a_diverging_epoch() {
+        let partition = |partition_index, error: ErrorCode| PartitionData {
+            partition_index,
+            error_code: error.code(),
+            ..PartitionData::default()
+        };
+        let mut diverged = partition(2, ErrorCode::None);
+        diverged.diverging_epoch.epoch = 3;
+        let topic = FetchableTopicResponse {
+            topic_id: Uuid([9; 16]),
+            partitions: vec![
+                partition(0, ErrorCode::None),
+                partition(1, ErrorCode::UnknownLeaderEpoch),
+                diverged,
+            ],
+            ..FetchableTopicResponse::default()
+        };
+        let response = FetchResponse {
+            responses: vec![topic],
+            ..FetchResponse::default()
+        };
+        let counted: Vec<_> = matching_parts(&response).map(|(key, _)| key).collect();
+        assert_eq!(counted, [(Uuid([9; 16]), 0)]);
+    }
+}

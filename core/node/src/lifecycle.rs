@@ -1,0 +1,329 @@
+//! A broker's registration, heartbeats and controlled shutdown. Kafka: `BrokerLifecycleManager` and `AssignmentsManager`.
+//!
+//! Each round amends the registration if needed, reports misplaced replicas, sends a heartbeat and sleeps. Every request follows
+//! from how the metadata differs from the broker, so the next round makes up for one that is lost or late.
+
+use std::collections::BTreeSet;
+
+use controller::{BrokerHeartbeat, BrokerWish};
+use metadata::Image;
+use model::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
+use planted::Plant;
+
+use crate::PartitionKey;
+
+/// The pause after a failed request, and between the heartbeats of a broker that wants to change its state.
+pub const RETRY_MS: i64 = 50;
+/// How long a broker that shuts down looks for a controller.
+const NO_CONTROLLER_TIMEOUT_MS: i64 = 5_000;
+/// How long its leaderships may take to move.
+const SHUTDOWN_TIMEOUT_MS: i64 = 60_000;
+/// Doubts that a controller ignored are reported again after this time: the controller may have changed.
+const DOUBTS_AGAIN_MS: i64 = 60_000;
+
+/// Whether a registration that failed with this error would fail again.
+pub fn is_fatal(error: ErrorCode) -> bool {
+    matches!(
+        error,
+        ErrorCode::InconsistentClusterId
+            | ErrorCode::UnsupportedVersion
+            | ErrorCode::InvalidRegistration
+            | ErrorCode::InvalidRequest
+    )
+}
+
+/// Whether an image contains this registration. A broker must not act on an older image: it could lead again in an epoch in
+/// which its previous process has written (M11).
+pub fn has_registration(image: &Image, id: BrokerId, epoch: BrokerEpoch) -> bool {
+    let registered = image.cluster.broker(id);
+    registered.is_some_and(|broker| broker.epoch >= epoch) || Plant::ActOnOldMetadata.is_planted()
+}
+
+/// What the operator wants of the broker.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Intent {
+    /// To serve.
+    Serve,
+    /// To stop once its leaderships have moved.
+    ShutDown,
+    /// To stop at once: `controlled.shutdown.enable=false`.
+    ShutDownNow,
+}
+
+/// What the lifecycle reads of its broker.
+pub trait BrokerState {
+    /// Read once per round.
+    fn intent(&mut self) -> Intent;
+    /// Whether the broker asks to be fenced, because a disk hangs.
+    fn is_withdrawn(&self) -> bool;
+    /// The log directories that are online.
+    fn working_dirs(&self) -> Vec<Uuid>;
+    /// Those that have failed.
+    fn failed_dirs(&self) -> Vec<Uuid>;
+    /// Those that take no new replicas.
+    fn cordoned_dirs(&self) -> Vec<Uuid>;
+    /// See [`Doubts::open`](crate::directories::Doubts::open).
+    fn doubts(&mut self, image: &Image) -> Vec<PartitionKey>;
+    /// The replicas whose directory is not the one in the metadata, with the directory to report.
+    fn misplaced(&self, image: &Image) -> Vec<(PartitionKey, Uuid)>;
+}
+
+/// What the host does next. It then calls [`Lifecycle::step`] with the outcome.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Command {
+    /// Register again under the same epoch.
+    Amend {
+        /// The directories that are online.
+        log_dirs: Vec<Uuid>,
+        /// The replicas that may have lost records.
+        doubtful: Vec<PartitionKey>,
+    },
+    /// Send AssignReplicasToDirs.
+    AssignDirs(Vec<(PartitionKey, Uuid)>),
+    /// Hold back produce requests until the followers have caught up, and then send this heartbeat.
+    HandOver(BrokerHeartbeat),
+    /// Send this heartbeat.
+    Heartbeat(BrokerHeartbeat),
+    /// Wait so many milliseconds, or until the [`BrokerState`] changes.
+    Sleep(i64),
+    /// The lifecycle has ended.
+    Exit(Exit),
+}
+
+/// Why a lifecycle ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Exit {
+    /// The broker may stop.
+    ShutDown,
+    /// It stops without the controller's approval.
+    TimedOut,
+    /// Another process has registered with its id, so it must halt.
+    Replaced,
+}
+
+/// The outcome of a [`Command`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// It succeeded, or this is the first step.
+    Done,
+    /// The request failed or timed out.
+    Failed,
+    /// The controller accepted the heartbeat.
+    Heartbeat {
+        /// The broker is fenced.
+        is_fenced: bool,
+        /// The broker may stop.
+        should_shut_down: bool,
+    },
+}
+
+/// The command whose outcome is awaited.
+#[derive(Debug)]
+enum Pending {
+    Sleep,
+    HandOver,
+    Amend(Vec<PartitionKey>),
+    Elect,
+    AssignDirs,
+    Heartbeat { sent_ms: i64 },
+}
+
+/// The lifecycle of one registration.
+#[derive(Debug)]
+pub struct Lifecycle {
+    id: BrokerId,
+    epoch: BrokerEpoch,
+    heartbeat_interval_ms: i64,
+    pending: Pending,
+    intent: Intent,
+    shutdown_since_ms: Option<i64>,
+    /// When the controller last accepted a heartbeat.
+    accepted_ms: i64,
+    unfenced_ms: Option<i64>,
+    /// The doubts that a controller accepted last, and when.
+    doubted: Option<(Vec<PartitionKey>, i64)>,
+    /// Directories that are online again, and may hold partitions without a leader.
+    returned: BTreeSet<Uuid>,
+}
+
+impl Lifecycle {
+    /// Starts once [`has_registration`] holds.
+    pub fn new(id: BrokerId, epoch: BrokerEpoch, heartbeat_interval_ms: i64, now_ms: i64) -> Lifecycle {
+        Lifecycle {
+            id,
+            epoch,
+            heartbeat_interval_ms,
+            pending: Pending::Sleep,
+            intent: Intent::Serve,
+            shutdown_since_ms: None,
+            accepted_ms: now_ms,
+            unfenced_ms: None,
+            doubted: None,
+            returned: BTreeSet::new(),
+        }
+    }
+
+    /// When the last heartbeat was sent that found the broker unfenced. Its session lasts at least one timeout from then.
+    pub fn session_start_ms(&self) -> Option<i64> {
+        self.unfenced_ms
+    }
+
+    /// Takes the outcome of the previous command, and returns the next one.
+    pub fn step(
+        &mut self,
+        now_ms: i64,
+        outcome: Outcome,
+        image: &Image,
+        broker: &mut impl BrokerState,
+    ) -> Command {
+        match std::mem::replace(&mut self.pending, Pending::Sleep) {
+            Pending::Sleep => return self.begin_round(now_ms, image, broker),
+            Pending::HandOver => return self.shut_down(now_ms, image, broker),
+            Pending::AssignDirs => return self.heartbeat(now_ms, image, broker),
+            Pending::Heartbeat { sent_ms } => return self.end_round(now_ms, sent_ms, outcome, broker),
+            Pending::Amend(doubts) if outcome == Outcome::Done => self.doubted = Some((doubts, now_ms)),
+            Pending::Elect if outcome == Outcome::Done => self.returned.clear(),
+            Pending::Amend(_) | Pending::Elect => {}
+        }
+        self.assign_dirs(now_ms, image, broker)
+    }
+
+    fn begin_round(&mut self, now_ms: i64, image: &Image, broker: &mut impl BrokerState) -> Command {
+        if image
+            .cluster
+            .broker(self.id)
+            .is_some_and(|it| it.epoch > self.epoch)
+        {
+            return Command::Exit(Exit::Replaced);
+        }
+        self.intent = broker.intent();
+        let has_successor = || {
+            image
+                .cluster
+                .brokers()
+                .any(|it| it.id != self.id && it.is_active())
+        };
+        match self.intent {
+            Intent::Serve => {
+                let amendment = self.amend(now_ms, image, broker);
+                amendment.unwrap_or_else(|| self.assign_dirs(now_ms, image, broker))
+            }
+            Intent::ShutDown if self.shutdown_since_ms.is_none() && has_successor() => {
+                self.pending = Pending::HandOver;
+                Command::HandOver(self.request(image, broker))
+            }
+            Intent::ShutDown | Intent::ShutDownNow => self.shut_down(now_ms, image, broker),
+        }
+    }
+
+    fn shut_down(&mut self, now_ms: i64, image: &Image, broker: &impl BrokerState) -> Command {
+        if image.cluster.broker(self.id).is_none() {
+            return Command::Exit(Exit::ShutDown);
+        }
+        let waited_ms = now_ms.saturating_sub(*self.shutdown_since_ms.get_or_insert(now_ms));
+        let silent_ms = waited_ms.min(now_ms.saturating_sub(self.accepted_ms));
+        match waited_ms > SHUTDOWN_TIMEOUT_MS || silent_ms > NO_CONTROLLER_TIMEOUT_MS {
+            true => Command::Exit(Exit::TimedOut),
+            false => self.assign_dirs(now_ms, image, broker),
+        }
+    }
+
+    /// Reports directories that are online again, and replicas that have lost records. A registration of the same process keeps
+    /// its epoch, with Apache Kafka's controller too.
+    fn amend(&mut self, now_ms: i64, image: &Image, broker: &mut impl BrokerState) -> Option<Command> {
+        let registered = image.cluster.broker(self.id);
+        let registered = registered.filter(|it| it.epoch == self.epoch && !it.log_dirs.is_empty())?;
+        let log_dirs = broker.working_dirs();
+        let (known, returned): (Vec<Uuid>, Vec<Uuid>) =
+            log_dirs.iter().partition(|id| registered.log_dirs.contains(id));
+        // A failure goes in a heartbeat first: Apache Kafka moves no leader for a directory that a registration merely omits.
+        if !known.is_empty() && known.len() < registered.log_dirs.len() {
+            return None;
+        }
+        let doubtful = broker.doubts(image);
+        self.doubted.take_if(|_| doubtful.is_empty());
+        let reported = self.doubted.as_ref();
+        let is_reported =
+            reported.is_some_and(|(doubts, at_ms)| *doubts == doubtful && now_ms - at_ms < DOUBTS_AGAIN_MS);
+        if returned.is_empty() && (doubtful.is_empty() || is_reported) {
+            return self.elect(image);
+        }
+        self.returned.extend(returned);
+        self.pending = Pending::Amend(doubtful.clone());
+        Some(Command::Amend { log_dirs, doubtful })
+    }
+
+    /// Apache Kafka's controller elects no leader when a directory returns, but does when it is told where a replica is.
+    fn elect(&mut self, image: &Image) -> Option<Command> {
+        if self.returned.is_empty() {
+            return None;
+        }
+        let leaderless = image.topics.partitions().filter(|(.., it)| it.leader.is_none());
+        let places = leaderless.filter_map(|(topic, index, partition)| {
+            let dir = partition.directory_of(self.id)?;
+            self.returned.contains(&dir).then_some(((topic.id, index), dir))
+        });
+        let places: Vec<_> = places.collect();
+        if places.is_empty() {
+            self.returned.clear();
+            return None;
+        }
+        self.pending = Pending::Elect;
+        Some(Command::AssignDirs(places))
+    }
+
+    fn assign_dirs(&mut self, now_ms: i64, image: &Image, broker: &impl BrokerState) -> Command {
+        let misplaced = broker.misplaced(image);
+        if misplaced.is_empty() {
+            return self.heartbeat(now_ms, image, broker);
+        }
+        self.pending = Pending::AssignDirs;
+        Command::AssignDirs(misplaced)
+    }
+
+    fn heartbeat(&mut self, now_ms: i64, image: &Image, broker: &impl BrokerState) -> Command {
+        self.pending = Pending::Heartbeat { sent_ms: now_ms };
+        Command::Heartbeat(self.request(image, broker))
+    }
+
+    fn request(&self, image: &Image, broker: &impl BrokerState) -> BrokerHeartbeat {
+        BrokerHeartbeat {
+            id: self.id,
+            epoch: self.epoch,
+            applied: image.position.offset,
+            wish: match (self.intent, broker.is_withdrawn()) {
+                (Intent::Serve, false) => BrokerWish::Serve,
+                (Intent::Serve, true) => BrokerWish::Fence,
+                (Intent::ShutDown, false) => BrokerWish::ShutDown,
+                (Intent::ShutDown, true) | (Intent::ShutDownNow, _) => BrokerWish::ShutDownNow,
+            },
+            offline_log_dirs: broker.failed_dirs(),
+            cordoned_log_dirs: Some(broker.cordoned_dirs()),
+        }
+    }
+
+    fn end_round(
+        &mut self,
+        now_ms: i64,
+        sent_ms: i64,
+        outcome: Outcome,
+        broker: &impl BrokerState,
+    ) -> Command {
+        let Outcome::Heartbeat {
+            is_fenced,
+            should_shut_down,
+        } = outcome
+        else {
+            return Command::Sleep(RETRY_MS);
+        };
+        self.accepted_ms = now_ms;
+        if !is_fenced {
+            self.unfenced_ms = Some(sent_ms);
+        }
+        match (is_fenced && !broker.is_withdrawn()) || self.intent != Intent::Serve {
+            _ if should_shut_down => Command::Exit(Exit::ShutDown),
+            true => Command::Sleep(RETRY_MS),
+            false => Command::Sleep(self.heartbeat_interval_ms),
+        }
+    }
+}

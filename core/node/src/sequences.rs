@@ -1,0 +1,149 @@
+//! Keeps an idempotent producer's batches in order across retriable errors. Kafka has no counterpart; see KAFKA-15591.
+//!
+//! When a batch is refused for the moment, the batches in flight behind it skip sequence numbers. They get a retriable error too:
+//! OUT_OF_ORDER_SEQUENCE_NUMBER would make librdkafka bump its epoch and duplicate what is unacknowledged. And a log accepts any
+//! sequence number from a producer that it does not know, so there the second batch would be appended and the first one never.
+//! Kafka lets an empty log accept only sequence 0 instead. That fails once another producer has written, and stops producers that
+//! continue in a re-created topic.
+
+use std::collections::BTreeMap;
+
+use model::{ProducerEpoch, ProducerId};
+use planted::Plant;
+use replication::AppendRefused;
+use storage::AppendError;
+use wire::records::BatchHeader;
+
+/// A producer that is silent for longer has no batches of that time in flight.
+const MEMORY_MS: i64 = 60_000;
+/// The most producers that one partition remembers.
+const PRODUCERS_MAX: usize = 1_000;
+/// The most entries in each of the two generations of [`UnhostedBatches`]: about 4 MB.
+const ENTRIES_MAX: usize = 50_000;
+
+/// The position of a batch among those of its producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Sequence {
+    /// The producer.
+    pub producer_id: ProducerId,
+    /// Its epoch.
+    pub epoch: ProducerEpoch,
+    /// The batch's base sequence.
+    pub first: i32,
+}
+
+impl Sequence {
+    /// `None` for a producer without idempotence.
+    pub fn of(header: &BatchHeader) -> Option<Sequence> {
+        header.has_producer().then_some(Sequence {
+            producer_id: header.producer_id,
+            epoch: header.producer_epoch,
+            first: header.base_sequence,
+        })
+    }
+
+    fn precedes(self, other: Sequence) -> bool {
+        self.epoch == other.epoch && self.first < other.first
+    }
+}
+
+/// Whether a producer sends a batch again after this refusal.
+pub fn is_retriable(refused: &AppendRefused) -> bool {
+    match refused {
+        AppendRefused::Leader(_) | AppendRefused::NotEnoughReplicas { .. } => true,
+        AppendRefused::Log(error) => matches!(error, AppendError::Disk(_)),
+    }
+}
+
+/// The batches that one partition has refused with a retriable error: the last of each producer, or the first of one that the
+/// log does not know.
+#[derive(Debug, Default)]
+pub struct RefusedBatches(BTreeMap<ProducerId, (Sequence, i64)>);
+
+impl RefusedBatches {
+    /// Whether nothing is remembered.
+    pub fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    /// Remembers a refused batch. The caller skips one that [`RefusedBatches::earlier`] holds back.
+    pub fn note(&mut self, batch: Sequence, now_ms: i64) {
+        if self.0.len() >= PRODUCERS_MAX {
+            self.0.retain(|_, (_, at_ms)| now_ms - *at_ms < MEMORY_MS);
+        }
+        if self.0.len() < PRODUCERS_MAX || self.0.contains_key(&batch.producer_id) {
+            self.0.insert(batch.producer_id, (batch, now_ms));
+        }
+    }
+
+    /// The base sequence of a refused batch that precedes this one. If the log does not know the producer, that one has to be
+    /// appended first.
+    pub fn earlier(&mut self, batch: Sequence, now_ms: i64) -> Option<i32> {
+        while let Some(old) = self.0.first_entry().filter(|it| now_ms - it.get().1 >= MEMORY_MS) {
+            old.remove();
+        }
+        self.preceding(batch, now_ms)
+            .filter(|_| !Plant::SkipFirstBatch.is_planted())
+    }
+
+    /// Whether a refused batch explains why the log expects `expected` instead of this batch.
+    pub fn explains_gap(&self, batch: Sequence, expected: i32, now_ms: i64) -> bool {
+        self.preceding(batch, now_ms)
+            .is_some_and(|first| first >= expected)
+    }
+
+    fn preceding(&self, batch: Sequence, now_ms: i64) -> Option<i32> {
+        let (refused, at_ms) = self.0.get(&batch.producer_id)?;
+        (refused.precedes(batch) && now_ms - at_ms < MEMORY_MS).then_some(refused.first)
+    }
+}
+
+/// The first and the latest refused batch, by producer and a hash of the partition: a topic name in a request may be long.
+type Generation = BTreeMap<(ProducerId, u64), [Sequence; 2]>;
+
+/// The batches that were refused because their partition was not hosted here. Its [`RefusedBatches`] take them over once it is.
+#[derive(Debug, Default)]
+pub struct UnhostedBatches {
+    newer: Generation,
+    /// Dropped when the newer generation is full or old.
+    older: Generation,
+    newer_since_ms: i64,
+}
+
+impl UnhostedBatches {
+    /// Whether nothing is remembered.
+    pub fn is_empty(&self) -> bool {
+        self.newer.is_empty() && self.older.is_empty()
+    }
+
+    /// Remembers a refused batch.
+    pub fn note(&mut self, partition_hash: u64, batch: Sequence, now_ms: i64) {
+        let before = self.take(partition_hash, batch.producer_id, now_ms);
+        let first = before
+            .map(|[first, _]| first)
+            .filter(|first| first.precedes(batch));
+        self.newer.insert(
+            (batch.producer_id, partition_hash),
+            [first.unwrap_or(batch), batch],
+        );
+    }
+
+    /// Removes and returns the first and the latest refused batch of a producer.
+    pub fn take(
+        &mut self,
+        partition_hash: u64,
+        producer_id: ProducerId,
+        now_ms: i64,
+    ) -> Option<[Sequence; 2]> {
+        let age_ms = now_ms - self.newer_since_ms;
+        if age_ms >= MEMORY_MS || self.newer.len() >= ENTRIES_MAX || self.is_empty() {
+            self.older = std::mem::take(&mut self.newer);
+            if age_ms >= 2 * MEMORY_MS {
+                self.older.clear();
+            }
+            self.newer_since_ms = now_ms;
+        }
+        let key = (producer_id, partition_hash);
+        self.newer.remove(&key).or_else(|| self.older.remove(&key))
+    }
+}

@@ -1,0 +1,70 @@
+//! Truncates a follower's log together with its records in the journal. Kafka: `LogManager.truncateTo` and
+//! `truncateFullyAndStartAt`.
+
+use model::Offset;
+use planted::Plant;
+use replication::{CutLoss, CutRefused, Following, Replica, Woken};
+use storage::{Journal, LogDir};
+
+/// What a follower removes from its log.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Truncation {
+    /// Everything from this offset on.
+    To(Offset),
+    /// Everything. The log starts again at this offset.
+    RestartAt(Offset),
+}
+
+/// The result of [`truncate`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Truncated {
+    /// It is done, and has removed these committed records.
+    Done(Option<CutLoss>),
+    /// The journal is full. Wait for a checkpoint and try again.
+    JournalFull,
+}
+
+/// A replica whose lock is released between the steps of a truncation.
+pub trait ReplicaLock {
+    /// The token of a delayed produce.
+    type Produce;
+    /// The token of a delayed fetch.
+    type Fetch: Clone;
+
+    /// Calls `act` under the lock; `None` if the replica is gone.
+    fn with<T>(
+        &mut self,
+        act: impl FnOnce(
+            &mut Replica<Self::Produce, Self::Fetch>,
+            &mut Vec<Woken<Self::Produce, Self::Fetch>>,
+        ) -> T,
+    ) -> Option<T>;
+}
+
+/// Truncates a log, unless its leader or end has changed since the fetch `asked`. The journal's records of the log are voided
+/// first, so that a crash cannot bring them back (M18). No sync of the directory may run during the call.
+pub fn truncate(
+    replica: &mut impl ReplicaLock,
+    dir: &LogDir,
+    journal: Option<&mut Journal>,
+    asked: (Following, Offset),
+    truncation: Truncation,
+    now_ms: i64,
+) -> Result<Truncated, CutRefused> {
+    let announced = replica.with(|replica, _| match truncation {
+        _ if !replica.is_as_asked(asked) => Err(CutRefused::Overtaken),
+        Truncation::To(offset) => replica.announce_cut(offset),
+        Truncation::RestartAt(_) => replica.announce_cut(replica.log().log_start_offset()),
+    });
+    let announced = announced.ok_or(CutRefused::Offline)??;
+    let journal = journal.filter(|_| !Plant::KeepInJournal.is_planted());
+    let Some(ticket) = dir.begin_cut(journal, || Ok(announced))? else {
+        return Ok(Truncated::JournalFull);
+    };
+    let done = replica.with(|replica, woken| match truncation {
+        _ if !replica.is_as_asked(asked) => Err(CutRefused::Overtaken),
+        Truncation::To(_) => replica.truncate(ticket, now_ms, woken),
+        Truncation::RestartAt(offset) => replica.restart_at(ticket, offset, now_ms, woken).map(|()| None),
+    });
+    done.ok_or(CutRefused::Offline)?.map(Truncated::Done)
+}

@@ -1,0 +1,486 @@
+//! The log directories of a simulated broker, and the replicas in them: opening, creating, deleting and closing.
+
+mod compaction;
+mod failures;
+mod moves;
+mod syncing;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::Arc;
+
+use metadata::Image;
+use metadata::image::{Partition, Topic};
+use model::{BrokerEpoch, BrokerId, CLUSTER_METADATA, Offset, TopicPartition, Uuid};
+use node::PartitionKey;
+use node::directories::{DirSlot as _, Doubts, assigned_dir, has_lost_dir, may_rebuild};
+use node::early_mark::EarlyMark;
+use node::kept::OpenedDir;
+use node::sequences::RefusedBatches;
+use planted::Plant;
+use replication::{Durability, Replica, Woken};
+use storage::{
+    Cleaning, FolderKind, Journal, JournalContent, JournalKey, Log, LogCheckpoint, LogDir, LogPlace,
+    OffsetMap, PartitionFolder, PartitionMetadata, Random, Replayed, Shutdown, SimDisk,
+};
+
+pub(super) use self::failures::Progress;
+use self::failures::Slot;
+use self::moves::Move;
+use self::syncing::Dir;
+use crate::cluster::setup::Config;
+use crate::cluster::witness::JoinCheck;
+use crate::records::log_time;
+use crate::report::Moment;
+use crate::violation::{Halt, halt};
+
+/// The path of the log directory on each disk.
+pub(crate) const DIR: &str = "/data";
+
+/// Delayed requests that can complete, by their tickets.
+type Wakes = Vec<Woken<u64, u64>>;
+
+type Partitions = BTreeMap<TopicPartition, Hosted>;
+
+/// A replica that is online.
+pub(crate) struct Hosted {
+    pub(crate) replica: Replica<u64, u64>,
+    pub(crate) key: PartitionKey,
+    /// The index of its directory.
+    slot: usize,
+    durability: Durability,
+    early: EarlyMark,
+    pub(super) refused: RefusedBatches,
+    pub(super) joins: JoinCheck,
+}
+
+impl Hosted {
+    fn new(log: Log, topic_id: Uuid, slot: usize, high_watermark: Offset) -> Hosted {
+        Hosted {
+            key: (topic_id, log.topic_partition().partition),
+            slot,
+            durability: Durability::Fsync,
+            early: EarlyMark::of(&log),
+            refused: RefusedBatches::default(),
+            joins: JoinCheck::default(),
+            replica: Replica::new(log, Durability::Fsync, high_watermark),
+        }
+    }
+
+    pub(crate) fn journal_key(&self) -> JournalKey {
+        JournalKey {
+            topic_id: self.key.0,
+            topic_partition: self.replica.log().topic_partition().clone(),
+        }
+    }
+}
+
+/// See the module.
+pub(crate) struct Logs {
+    broker: BrokerId,
+    config: Config,
+    /// An Apache Kafka broker reports what is in its page cache, whatever the topic says.
+    counts_cache: bool,
+    pub(super) slots: Vec<Slot>,
+    pub(crate) partitions: Partitions,
+    /// The replicas that are offline, with the directory that held them.
+    offline: BTreeMap<PartitionKey, Uuid>,
+    pub(super) doubts: Doubts,
+    pub(super) entropy: Random,
+    cleaning: Option<(PartitionKey, Cleaning)>,
+    moving: Option<Move>,
+    /// The next four gather here until the node takes them.
+    pub(super) woken: Wakes,
+    pub(super) synced: Vec<PartitionKey>,
+    pub(super) happened: Vec<Moment>,
+    pub(super) failure: Option<Halt>,
+}
+
+fn find(partitions: &mut Partitions, key: PartitionKey) -> Option<&mut Hosted> {
+    partitions.values_mut().find(|hosted| hosted.key == key)
+}
+
+impl Logs {
+    /// Locks the directories, and formats new ones.
+    pub(super) fn lock(
+        broker: BrokerId,
+        disks: &[SimDisk],
+        (config, counts_cache): (&Config, bool),
+        mut entropy: Random,
+        now_ms: i64,
+    ) -> Result<Logs, Halt> {
+        let mut slots = Vec::new();
+        for (index, disk) in disks.iter().enumerate() {
+            slots.push(Slot::new(
+                broker,
+                Dir::lock(disk, (broker, index), &mut entropy)?,
+                now_ms,
+            ));
+        }
+        Ok(Logs {
+            broker,
+            config: config.clone(),
+            counts_cache,
+            slots,
+            partitions: BTreeMap::new(),
+            offline: BTreeMap::new(),
+            doubts: Doubts::new(broker),
+            entropy,
+            cleaning: None,
+            moving: None,
+            woken: Vec::new(),
+            synced: Vec::new(),
+            happened: Vec::new(),
+            failure: None,
+        })
+    }
+
+    pub(super) fn get(&self, key: PartitionKey) -> Option<&Hosted> {
+        self.partitions.values().find(|hosted| hosted.key == key)
+    }
+
+    /// Calls `act` with a replica, if it is online.
+    pub(super) fn with<T>(
+        &mut self,
+        key: PartitionKey,
+        act: impl FnOnce(&mut Hosted, &mut Wakes) -> T,
+    ) -> Option<T> {
+        Some(act(find(&mut self.partitions, key)?, &mut self.woken))
+    }
+
+    /// The directories that are online.
+    pub(super) fn dirs(&self) -> impl Iterator<Item = (usize, &OpenedDir)> {
+        let slots = self.slots.iter().enumerate();
+        slots.filter_map(|(index, slot)| Some((index, &slot.dir.as_ref()?.opened)))
+    }
+
+    fn log_dir(&self, slot: usize) -> Result<Arc<LogDir>, Halt> {
+        let found = self.dirs().find(|(index, _)| *index == slot);
+        Ok(found
+            .ok_or_else(|| halt("the directory is offline"))?
+            .1
+            .log_dir
+            .clone())
+    }
+
+    /// Opens the logs that the metadata assigns to this broker.
+    pub(super) fn open(&mut self, image: &Image, now_ms: i64) -> Result<(), Halt> {
+        self.settle_moves(image)?;
+        for (slot, opened) in self
+            .dirs()
+            .map(|(slot, it)| (slot, it.clone()))
+            .collect::<Vec<_>>()
+        {
+            let found = self.recover(
+                slot,
+                &opened.log_dir,
+                opened.last_shutdown.shutdown,
+                image,
+                now_ms,
+            )?;
+            self.partitions.extend(found);
+        }
+        Ok(())
+    }
+
+    fn recover(
+        &mut self,
+        slot: usize,
+        dir: &LogDir,
+        shutdown: Shutdown,
+        image: &Image,
+        now_ms: i64,
+    ) -> Result<Partitions, Halt> {
+        let (disk, checkpoints) = (&**dir.disk(), dir.checkpoints().map_err(halt)?);
+        let journal = JournalContent::read(disk, dir.path()).map_err(halt)?;
+        if let Some(damage) = journal.damage().first() {
+            return Err(Halt(format!("a journal that nothing happened to: {damage}")));
+        }
+        let mut found = Partitions::new();
+        for folder in dir.partition_folders().map_err(halt)? {
+            let tp = folder.topic_partition.clone();
+            let Some(topic_id) = self.owner(dir, &folder, image)? else {
+                continue;
+            };
+            let offset_in = |offsets: &OffsetMap| offsets.get(&tp).copied().unwrap_or(Offset::ZERO);
+            let checkpoint = LogCheckpoint {
+                recovery_point: offset_in(&checkpoints.recovery_points),
+                log_start_offset: offset_in(&checkpoints.log_start_offsets),
+                compacted_upto: offset_in(&checkpoints.compacted),
+                shutdown,
+            };
+            let rows = journal.rows(&JournalKey {
+                topic_id,
+                topic_partition: tp.clone(),
+            });
+            let opened = Log::open_replaying(
+                place(dir, &tp),
+                checkpoint,
+                self.config.log_of(&tp),
+                &rows,
+                log_time(now_ms),
+            );
+            let (mut log, report) = opened.map_err(halt)?;
+            if let Some(fault) = report.journal_fault {
+                return Err(Halt(format!("{tp}: {fault}")));
+            }
+            if let Some(unsynced) = log.dirty() {
+                if !Plant::BelieveTheCache.is_planted() {
+                    unsynced.sync().map_err(halt)?;
+                }
+                log.mark_synced(&unsynced);
+            }
+            let (high_watermark, end) = (offset_in(&checkpoints.high_watermarks), log.log_end_offset());
+            let hosted = Hosted::new(log, topic_id, slot, high_watermark);
+            let may_lose = self.counts_cache || hosted.early.is_present() || self.config.may_lose();
+            if end < high_watermark && !may_lose {
+                return Err(Halt(format!("{tp} lost committed records")));
+            }
+            found.insert(tp, hosted);
+        }
+        let finished = journal.finish(disk, dir.path(), &BTreeSet::new(), Replayed::Whole);
+        finished.map(|()| found).map_err(halt)
+    }
+
+    /// The topic id of a folder that holds a replica of this broker. Other live folders are set aside.
+    fn owner(&mut self, dir: &LogDir, folder: &PartitionFolder, image: &Image) -> Result<Option<Uuid>, Halt> {
+        let tp = &folder.topic_partition;
+        if folder.kind == FolderKind::Deleted {
+            dir.remove_folder(&folder.path).map_err(halt)?;
+        }
+        if folder.kind != FolderKind::Live || &*tp.topic == CLUSTER_METADATA {
+            return Ok(None);
+        }
+        let metadata = PartitionMetadata::read(&**dir.disk(), &folder.path).map_err(halt)?;
+        let topic = metadata.and_then(|metadata| image.topics.by_id(metadata.topic_id));
+        let partition = topic.and_then(|topic| topic.partition(tp.partition));
+        if partition.is_some_and(|it| it.replicas.contains(&self.broker)) && !self.partitions.contains_key(tp)
+        {
+            return Ok(topic.map(|topic| topic.id));
+        }
+        let retired = dir.retire_folder(&folder.path, FolderKind::Stray, self.unique());
+        retired.map(|_| None).map_err(halt)
+    }
+
+    fn unique(&mut self) -> Uuid {
+        let (high, low) = (self.entropy.bits(), self.entropy.bits());
+        Uuid((u128::from(high) << 64 | u128::from(low)).to_be_bytes())
+    }
+
+    /// Creates a replica unless it exists or has to stay offline, and applies its topic's `durability`.
+    pub(super) fn host(
+        &mut self,
+        image: &Image,
+        topic: &Topic,
+        index: i32,
+        partition: &Partition,
+        now_ms: i64,
+    ) -> Result<(), Halt> {
+        let (key, tp) = ((topic.id, index), TopicPartition::new(topic.name.clone(), index));
+        if self.get(key).is_none()
+            && let Some(slot) = self.slot_for(key, partition)
+        {
+            let dir = self.log_dir(slot)?;
+            if dir.is_in_checkpoints(&tp) {
+                // The offsets of a deleted log must not pass for this one's.
+                self.checkpoint(slot)?;
+            }
+            let log = Log::create(
+                place(&dir, &tp),
+                topic.id,
+                self.config.log_of(&tp),
+                log_time(now_ms),
+            );
+            self.partitions
+                .insert(tp, Hosted::new(log.map_err(halt)?, topic.id, slot, Offset::ZERO));
+            self.offline.remove(&key);
+        }
+        let Some(hosted) = find(&mut self.partitions, key) else {
+            return Ok(());
+        };
+        let set = image.configs.topic(&topic.name).get("durability");
+        let mut durability = match set.is_some_and(|value| &**value == "pagecache") {
+            true => Durability::PageCache,
+            false => Durability::Fsync,
+        };
+        hosted.early.permit(durability).map_err(halt)?;
+        if self.counts_cache || Plant::CountTheCache.is_planted() {
+            durability = Durability::PageCache;
+        }
+        if std::mem::replace(&mut hosted.durability, durability) != durability {
+            hosted.replica.set_durability(durability, &mut self.woken);
+        }
+        Ok(())
+    }
+
+    /// The directory for a new log.
+    fn slot_for(&mut self, key: PartitionKey, partition: &Partition) -> Option<usize> {
+        let is_rebuilt = has_lost_dir(&self.slots, partition, self.broker)
+            && may_rebuild(partition, self.broker, || false)
+            && self.doubts.may_serve(key, partition);
+        self.happened.extend(is_rebuilt.then_some(Moment::Rebuilt));
+        let members = |slot: &usize| self.partitions.values().filter(|it| it.slot == *slot).count();
+        match assigned_dir(partition, self.broker).filter(|_| !is_rebuilt) {
+            _ if self.offline.contains_key(&key) && !is_rebuilt => None,
+            Some(id) => self
+                .dirs()
+                .find(|(_, dir)| dir.directory_id == id)
+                .map(|(slot, _)| slot),
+            None => self.dirs().map(|(slot, _)| slot).min_by_key(members),
+        }
+    }
+
+    /// Deletes the replicas that `is_gone` selects, and returns them.
+    pub(super) fn delete(
+        &mut self,
+        is_gone: impl Fn(PartitionKey) -> bool,
+    ) -> Result<Vec<PartitionKey>, Halt> {
+        self.offline.retain(|key, _| !is_gone(*key));
+        let gone: Vec<_> = self
+            .partitions
+            .extract_if(.., |_, hosted| is_gone(hosted.key))
+            .collect();
+        let keys = gone.iter().map(|(_, hosted)| hosted.key).collect();
+        for (tp, hosted) in gone {
+            let (dir, slot, key) = (self.log_dir(hosted.slot)?, hosted.slot, hosted.journal_key());
+            self.forget(hosted.key);
+            drop(hosted.replica.into_log(&mut self.woken));
+            // The folder goes before the journal's records: what a crash leaves of it must not pass for a log.
+            let retired = dir.retire_folder(&dir.partition_path(&tp), FolderKind::Deleted, self.unique());
+            retired.map_err(halt)?;
+            self.void_in_journal(slot, &key)?;
+        }
+        Ok(keys)
+    }
+
+    /// Drops the background work on a log that is closed.
+    fn forget(&mut self, key: PartitionKey) {
+        self.cleaning.take_if(|(cleaned, _)| *cleaned == key);
+        self.moving.take_if(|moving| moving.key == key);
+        self.drop_snapshots(key);
+    }
+
+    /// The replicas with an [`EarlyMark`].
+    pub(super) fn marked(&self) -> Vec<PartitionKey> {
+        let marked = self
+            .partitions
+            .values()
+            .filter(|hosted| hosted.early.is_present());
+        marked.map(|hosted| hosted.key).collect()
+    }
+
+    /// Flushes and checkpoints some of the time, and removes early marks.
+    pub(super) fn upkeep(&mut self) -> Result<(), Halt> {
+        for hosted in self.partitions.values_mut() {
+            hosted.early.check(&hosted.replica);
+            hosted.early.remove_if_unneeded().map_err(halt)?;
+        }
+        for slot in self.dirs().map(|(slot, _)| slot).collect::<Vec<_>>() {
+            match self.entropy.below(3) {
+                0 => self.checkpoint(slot)?,
+                1 => self.flush_soon(slot),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    fn checkpoint(&mut self, slot: usize) -> Result<(), Halt> {
+        self.write_checkpoints(slot)?;
+        for hosted in self.partitions.values_mut().filter(|it| it.slot == slot) {
+            if let Some(point) = hosted.replica.staged_resume_point() {
+                point.put_in_place().map_err(halt)?;
+            }
+            hosted.replica.take_resume_point();
+        }
+        Ok(())
+    }
+
+    fn write_checkpoints(&self, slot: usize) -> Result<(), Halt> {
+        let offsets = |offset: fn(&Replica<u64, u64>) -> Offset| -> OffsetMap {
+            let members = self.partitions.iter().filter(|(_, hosted)| hosted.slot == slot);
+            members
+                .map(|(tp, hosted)| (tp.clone(), offset(&hosted.replica)))
+                .collect()
+        };
+        let (dir, mut starts) = (self.log_dir(slot)?, offsets(|it| it.log().start_to_note()));
+        starts.retain(|_, start| *start > Offset::ZERO);
+        dir.write_high_watermarks(|| offsets(Replica::high_watermark_to_note))
+            .map_err(halt)?;
+        dir.write_log_start_offsets(|| starts).map_err(halt)?;
+        dir.write_recovery_points(|| offsets(|it| it.log().flushed_offset()))
+            .map_err(halt)
+    }
+
+    /// Writes the checkpoints of every directory.
+    pub(super) fn checkpoint_all(&self) -> Result<(), Halt> {
+        self.dirs().try_for_each(|(slot, _)| self.write_checkpoints(slot))
+    }
+
+    /// Applies retention.
+    pub(super) fn delete_old_segments(&mut self, now_ms: i64) -> Result<(), Halt> {
+        // The witness has not read the log of a recovering leader yet.
+        for Hosted { replica, .. } in self
+            .partitions
+            .values_mut()
+            .filter(|it| !it.replica.is_recovering())
+        {
+            replica
+                .delete_old_segments(log_time(now_ms), &mut self.woken)
+                .map_err(halt)?;
+            if let Some(deleted) = replica.take_deleted(log_time(now_ms)) {
+                deleted.remove().map_err(halt)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Shuts the directories down cleanly.
+    pub(super) fn close(mut self, epoch: BrokerEpoch) -> Result<(), Halt> {
+        self.checkpoint_all()?;
+        for (slot, dir) in self
+            .dirs()
+            .map(|(slot, it)| (slot, it.log_dir.clone()))
+            .collect::<Vec<_>>()
+        {
+            let mut ends = OffsetMap::new();
+            for (tp, hosted) in self.partitions.extract_if(.., |_, hosted| hosted.slot == slot) {
+                let log = hosted.replica.into_log(&mut Vec::new());
+                ends.insert(tp, log.log_end_offset());
+                log.close().map_err(halt)?;
+            }
+            dir.write_recovery_points(|| ends).map_err(halt)?;
+            Journal::remove(&**dir.disk(), Path::new(DIR)).map_err(halt)?;
+            dir.mark_clean_shutdown(epoch).map_err(halt)?;
+        }
+        Ok(())
+    }
+
+    /// Whether every directory is online.
+    pub(crate) fn is_online(&self) -> bool {
+        self.slots.iter().all(|slot| slot.is_online())
+    }
+
+    /// A live folder that holds no replica, if there is one.
+    pub(crate) fn left_over(&self) -> Result<Option<TopicPartition>, Halt> {
+        for (slot, dir) in self.dirs() {
+            let folders = dir.log_dir.partition_folders().map_err(halt)?.into_iter();
+            let mut live = folders
+                .filter(|it| it.kind == FolderKind::Live)
+                .map(|it| it.topic_partition);
+            let is_hosted = |tp: &TopicPartition| self.partitions.get(tp).is_some_and(|it| it.slot == slot);
+            if let Some(left) = live.find(|tp| &*tp.topic != CLUSTER_METADATA && !is_hosted(tp)) {
+                return Ok(Some(left));
+            }
+        }
+        Ok(None)
+    }
+}
+
+fn place(dir: &LogDir, tp: &TopicPartition) -> LogPlace {
+    LogPlace {
+        disk: dir.disk().clone(),
+        dir: dir.partition_path(tp),
+        topic_partition: tp.clone(),
+    }
+}
