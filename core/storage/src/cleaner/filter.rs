@@ -1,7 +1,9 @@
 //! What is left of a batch (rules 114 to 119).
 
+use std::collections::BTreeMap;
+
 use bytes::Bytes;
-use model::{LeaderEpoch, Offset};
+use model::{LeaderEpoch, Offset, ProducerId};
 use planted::Plant;
 use wire::records::{Batch, Compression, RecordError, Rewrite, StoredRecord};
 
@@ -39,6 +41,8 @@ pub(super) struct Filter {
     pub(super) upto: Offset,
     pub(super) now_ms: i64,
     pub(super) producers: KnownProducers,
+    /// The last offset of each known producer's newest batch that is known to be committed.
+    pub(super) committed: BTreeMap<ProducerId, Offset>,
     pub(super) transactions: Transactions,
     /// The aborted transactions whose markers stay, in order.
     pub(super) aborted: Vec<AbortedTransaction>,
@@ -177,15 +181,16 @@ impl Filter {
         }
     }
 
-    /// Whether it is the last that a producer did who is remembered: from it a start knows which sequence number comes next, and
-    /// which epochs are over.
+    /// Whether it may be the last batch of a known producer, from which recovery and followers learn its epoch and next sequence
+    /// number. Only a committed batch supersedes it: a later one can still be truncated or lost.
     fn is_last_of_producer(&self, batch: &Batch) -> bool {
         let header = batch.header();
         let Some(known) = self.producers.get(&header.producer_id) else {
             return false;
         };
+        let committed = self.committed.get(&header.producer_id);
         match known.batches().last() {
-            Some(last) => !header.attributes.is_control() && last.last_offset == header.last_offset(),
+            Some(_) => !header.attributes.is_control() && committed.is_none_or(|last| *last <= header.last_offset()),
             None => header.attributes.is_control() && known.epoch == header.producer_epoch,
         }
     }

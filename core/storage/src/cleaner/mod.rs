@@ -160,8 +160,13 @@ impl Cleaning {
         // A follower lets the first epoch begin at the log start offset, which is all that a log of one epoch needs.
         let oldest_epoch = log.reader.epoch_of(log.reader.log_start_offset());
         let only_epoch = oldest_epoch.filter(|_| oldest_epoch == log.reader.latest_epoch());
+        let committed = log.producers.iter().filter_map(|(id, known)| {
+            let last_offsets = known.batches().iter().map(|batch| batch.last_offset);
+            Some((*id, last_offsets.filter(|last| *last < log.stable_end).max()?))
+        });
         Some(Cleaning {
             filter: Filter {
+                committed: committed.collect(),
                 latest: LatestOffsets::new(hasher, limits.map_bytes, limits.load_factor, records),
                 upto: dirt.first_offset,
                 now_ms,
@@ -258,13 +263,17 @@ impl Cleaning {
             *index += 1;
             return Ok(CleanProgress::Moved(0));
         }
-        let latest = &mut self.filter.latest;
+        let Filter { latest, committed, .. } = &mut self.filter;
         let limit = log.config.decompression_limit;
         let mut full_at = None;
         let read = current.next(self.read_bytes, limit, |stored| {
             let header = stored.batch.header();
             if header.attributes.is_control() {
                 return pass_marker(transactions, segment, stored);
+            }
+            if log.producers.contains_key(&header.producer_id) {
+                let last = committed.entry(header.producer_id).or_default();
+                *last = header.last_offset().max(*last);
             }
             if transactions.is_aborted(header) {
                 return Ok(Go::On);
