@@ -336,7 +336,7 @@ impl LogDir {
     }
 
     /// All that has to be before a log may be cut: what its files lack is durable in them, the journal has nothing of it that
-    /// would come back, and no recovery point and no log start lies above the new end. The journal is held from before `announce`, which calls
+    /// would come back, and no checkpointed offset lies above the new end. The journal is held from before `announce`, which calls
     /// [`Log::announce_cut`](crate::Log::announce_cut), until the ticket is used or dropped. `None` when a checkpoint of the
     /// journal has to end first. Waits for the disk: called without the log's lock, in the caller's turn to sync files of the
     /// directory, where several do, since a failure is reported once (rule 109).
@@ -359,7 +359,7 @@ impl LogDir {
             return Ok(None);
         }
         let files = &self.checkpoint_files;
-        for file in [&files.recovery_points, &files.log_starts, &files.compacted] {
+        for file in [&files.recovery_points, &files.high_watermarks, &files.log_starts, &files.compacted] {
             file.lower(&*self.disk, &self.path, &cut.topic_partition, *cut.offset)?;
         }
         Ok(Some(CutTicket {

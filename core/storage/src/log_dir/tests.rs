@@ -222,6 +222,7 @@ fn a_log_is_cut_only_when_no_other_place_brings_its_end_back() {
         (TopicPartition::new("u", 0), Offset(9)),
     ]);
     dir.write_recovery_points(|| offsets.clone()).unwrap();
+    dir.write_high_watermarks(|| offsets.clone()).unwrap();
 
     let announced = || log.announce_cut(Offset(1));
     let ticket = dir.begin_cut(Some(&mut journal), announced).unwrap().unwrap();
@@ -239,6 +240,8 @@ fn a_log_is_cut_only_when_no_other_place_brings_its_end_back() {
     let points = dir.checkpoints().unwrap().recovery_points;
     assert_eq!(points[&partition], Offset(1));
     assert_eq!(points[&TopicPartition::new("u", 0)], Offset(9));
+    // A higher one would be reported as lost records.
+    assert_eq!(dir.checkpoints().unwrap().high_watermarks, points);
     let content = crate::JournalContent::read(&disk, dir.path()).unwrap();
     assert!(
         content.rows(&key).batches().next().is_none(),
