@@ -4,7 +4,8 @@ use metadata::Image;
 use metadata::image::{ConfigKind, LeaderRecovery, Partition};
 use model::BrokerId;
 
-use super::replica::{Following, Leadership, Member};
+use super::replica::{Following, Leadership, Member, Replica};
+use super::waits::Woken;
 
 /// The setting of a topic, and by the same name of all brokers.
 const MIN_IN_SYNC: &str = "min.insync.replicas";
@@ -14,8 +15,10 @@ const MIN_IN_SYNC: &str = "min.insync.replicas";
 pub enum RoleByImage {
     /// It leads.
     Leads(Leadership),
-    /// It follows.
+    /// It follows, and is in the ISR or an eligible leader replica.
     Follows(Following),
+    /// It follows, and is neither.
+    CatchesUp(Following),
     /// There is no leader.
     Waits,
 }
@@ -36,10 +39,25 @@ impl RoleByImage {
                 let minimum = min_in_sync(image, topic).unwrap_or(own_minimum);
                 RoleByImage::Leads(leadership(image, partition, broker, minimum))
             }
-            Some(leader) => RoleByImage::Follows(Following {
-                leader,
-                leader_epoch: partition.leader_epoch,
-            }),
+            Some(leader) => {
+                let following = Following { leader, leader_epoch: partition.leader_epoch };
+                match partition.isr.contains(&broker) || partition.eligible_leader_replicas.contains(&broker) {
+                    true => RoleByImage::Follows(following),
+                    false => RoleByImage::CatchesUp(following),
+                }
+            }
+        }
+    }
+}
+
+impl<P, F: Clone> Replica<P, F> {
+    /// Takes the role that the metadata gives it.
+    pub fn take_role(&mut self, role: &RoleByImage, partition_epoch: i32, woken: &mut Vec<Woken<P, F>>) {
+        match role {
+            RoleByImage::Leads(leadership) => self.lead(leadership, woken),
+            RoleByImage::Follows(following) => self.follow(*following, partition_epoch, woken),
+            RoleByImage::CatchesUp(following) => self.catch_up(*following, partition_epoch, woken),
+            RoleByImage::Waits => self.resign(partition_epoch, woken),
         }
     }
 }

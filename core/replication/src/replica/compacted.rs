@@ -6,9 +6,9 @@
 
 use bytes::Bytes;
 use model::{BrokerId, Offset};
-use wire::records::{Entry, entries};
+use wire::records::{Entry, batches, entries};
 
-use super::{LeadersMarks, Replica};
+use super::{Following, LeadersMarks, Replica};
 
 /// A pause shorter than this never ends a [`FullSync`]: with a tiny `delete.retention.ms` none would complete.
 const PAUSE_MIN_MS: i64 = 60_000;
@@ -28,13 +28,16 @@ impl<P, F: Clone> Replica<P, F> {
     /// cleanly: that has everything below the leader's high watermark.
     pub(super) fn may_have_missed_deletions(
         &mut self,
-        leader: BrokerId,
+        Following { leader, leader_epoch }: Following,
         records: &Bytes,
         marks: LeadersMarks,
         now_ms: i64,
     ) -> bool {
         let (config, end) = (self.log.config(), self.log.log_end_offset());
-        if !config.cleanup.compact || end >= marks.high_watermark {
+        // A new leader's high watermark may still be behind what was compacted in earlier epochs. A replica that is not
+        // electable cannot become so before it has reached the leader's epoch.
+        let is_before_epoch = || batches(records).map_while(Result::ok).take(1).all(|it| it.header().leader_epoch < leader_epoch);
+        if !config.cleanup.compact || (end >= marks.high_watermark && (self.is_electable || !is_before_epoch())) {
             self.full_sync = None;
             return false;
         }

@@ -138,7 +138,7 @@ impl<P, F: Clone> Replica<P, F> {
         if self.cannot_be_compared(asked.0, records, marks) {
             return Err(FollowRefused::Uncompared(marks.log_start_offset));
         }
-        if self.may_have_missed_deletions(asked.0.leader, records, marks, now_ms)
+        if self.may_have_missed_deletions(asked.0, records, marks, now_ms)
             && !Plant::MissDeletions.is_planted()
         {
             return Err(FollowRefused::CompactedPast(marks.log_start_offset));

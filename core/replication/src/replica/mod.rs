@@ -72,6 +72,8 @@ pub struct Replica<P, F> {
     high_watermark: Offset,
     bytes: AppendedBytes,
     full_sync: Option<FullSync>,
+    /// For a follower: whether its latest metadata allows a clean election of it.
+    is_electable: bool,
     produces: ProduceWaits<P>,
     /// Who has deleted records here, and waits for the followers.
     deletions: ProduceWaits<P>,
@@ -94,6 +96,7 @@ impl<P, F: Clone> Replica<P, F> {
             high_watermark,
             bytes: AppendedBytes::default(),
             full_sync: None,
+            is_electable: true,
             produces: ProduceWaits::new(),
             deletions: ProduceWaits::new(),
             watches: Watches::new(),
@@ -135,10 +138,20 @@ impl<P, F: Clone> Replica<P, F> {
 
     /// Follows from now on. In another epoch its log is compared anew, be the leader the same (KAFKA-7164).
     pub fn follow(&mut self, following: Following, partition_epoch: i32, woken: &mut Vec<Woken<P, F>>) {
-        if self.takes_state(partition_epoch).is_some() && self.following() != Some(following) {
+        if self.takes_state(partition_epoch).is_none() {
+            return;
+        }
+        self.is_electable = true;
+        if self.following() != Some(following) {
             self.role = Role::Follower(following);
             self.break_waits(ProduceOutcome::NotLeader, woken);
         }
+    }
+
+    /// The same for a replica that is neither in the ISR nor an eligible leader replica.
+    pub fn catch_up(&mut self, following: Following, partition_epoch: i32, woken: &mut Vec<Woken<P, F>>) {
+        self.follow(following, partition_epoch, woken);
+        self.is_electable &= self.partition_epoch != partition_epoch;
     }
 
     /// Neither leads nor follows: there is no leader. Everybody who waits is told.

@@ -429,11 +429,7 @@ impl HostedPartition {
     /// Becomes what the metadata log says.
     pub(super) fn apply_role(self: &Arc<Self>, role: &RoleByImage, partition_epoch: i32) {
         let is_recovering = self.with(|replica, woken| {
-            match role {
-                RoleByImage::Leads(leadership) => replica.lead(leadership, woken),
-                RoleByImage::Follows(following) => replica.follow(*following, partition_epoch, woken),
-                RoleByImage::Waits => replica.resign(partition_epoch, woken),
-            }
+            replica.take_role(role, partition_epoch, woken);
             replica.is_recovering()
         });
         if is_recovering == Some(true) {

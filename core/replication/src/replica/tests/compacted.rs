@@ -106,6 +106,36 @@ fn a_follower_that_missed_a_tombstone_does_not_bring_the_key_back() {
     assert_eq!(stage.keys(1), ["a", "b"]);
 }
 
+/// The leader has restarted without a checkpoint of its high watermark, which cannot advance below `min.insync.replicas`.
+fn with_a_stale_high_watermark(in_sync: &[usize]) -> Stage {
+    let mut stage = deleted_while_away();
+    stage.now_ms += DELETE_RETENTION_MS;
+    stage.compact(0);
+    let leader = stage.nodes.remove(0);
+    let replica = Replica::new(leader.replica.into_log(&mut Vec::new()), Durability::Fsync, Offset::ZERO);
+    stage.nodes.insert(0, Node { replica, ..leader });
+    stage.least = 3;
+    stage.elect(0, 3, in_sync);
+    stage
+}
+
+// Found by the simulator.
+#[test]
+fn nor_does_it_if_the_leaders_high_watermark_is_still_behind_the_gap() {
+    let mut stage = with_a_stale_high_watermark(&[0]);
+    assert_eq!(stage.fetch_one(1), Heard::Cut(0));
+    while stage.end(1) < stage.end(0) {
+        assert_eq!(stage.fetch_one(1), Heard::Records(1));
+    }
+    assert_eq!(stage.keys(1), ["a", "b"]);
+}
+
+// A mirror leaves such gaps in uncommitted records.
+#[test]
+fn a_follower_in_the_isr_keeps_its_log_at_a_gap() {
+    assert_eq!(with_a_stale_high_watermark(&[0, 1]).fetch_one(1), Heard::Records(1));
+}
+
 #[test]
 fn a_follower_that_returns_within_delete_retention_ms_keeps_its_log() {
     let mut stage = deleted_while_away();

@@ -96,7 +96,10 @@ impl Stage {
             leader: broker(leader),
             leader_epoch: LeaderEpoch(epoch),
         };
-        replica.follow(following, epoch, &mut self.woken);
+        match in_sync.contains(&id) {
+            true => replica.follow(following, epoch, &mut self.woken),
+            false => replica.catch_up(following, epoch, &mut self.woken),
+        }
     }
 
     pub(super) fn append(&mut self, leader: usize) -> Result<Accepted, AppendRefused> {

@@ -81,25 +81,22 @@ impl Node {
         let (replica, key) = (&mut hosted.replica, hosted.key);
         let (led, followed) = (replica.leader_epoch(), replica.following());
         let own_minimum = usize::try_from(self.config.min_insync_replicas).unwrap_or(1);
-        match RoleByImage::of(image, &topic.name, partition, self.id, own_minimum) {
-            RoleByImage::Leads(mut leadership) => {
-                if Plant::CommitAlone.is_planted() {
-                    leadership.min_in_sync = 1;
-                }
-                leadership.is_recovering &= !Plant::ServeUnrecovered.is_planted();
-                for member in leadership
-                    .members
-                    .iter_mut()
-                    .filter(|_| Plant::IgnoreBrokerEpochs.is_planted())
-                {
-                    member.broker_epoch = Some(ANY_PROCESS);
-                }
-                hosted.joins.leads(&leadership);
-                replica.lead(&leadership, woken);
+        let mut role = RoleByImage::of(image, &topic.name, partition, self.id, own_minimum);
+        if let RoleByImage::Leads(leadership) = &mut role {
+            if Plant::CommitAlone.is_planted() {
+                leadership.min_in_sync = 1;
             }
-            RoleByImage::Follows(following) => replica.follow(following, partition.partition_epoch, woken),
-            RoleByImage::Waits => replica.resign(partition.partition_epoch, woken),
+            leadership.is_recovering &= !Plant::ServeUnrecovered.is_planted();
+            for member in leadership
+                .members
+                .iter_mut()
+                .filter(|_| Plant::IgnoreBrokerEpochs.is_planted())
+            {
+                member.broker_epoch = Some(ANY_PROCESS);
+            }
+            hosted.joins.leads(leadership);
         }
+        replica.take_role(&role, partition.partition_epoch, woken);
         if replica.leader_epoch() > led {
             self.orders.push(Order::Happened(Moment::Led));
         }
