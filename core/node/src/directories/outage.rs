@@ -217,6 +217,14 @@ impl DirOutages {
         Ok(losses)
     }
 
+    /// Stops waiting for the replicas that another directory serves by now, for example after a reassignment away and back.
+    /// They may be in the ISR for good. Call it before [`DirOutages::step`].
+    pub fn release_served(&mut self, is_served: impl Fn(PartitionKey) -> bool) {
+        if let Phase::Failed(replicas) | Phase::Closed(replicas) = &mut self.phase {
+            replicas.retain(|key| !is_served(*key));
+        }
+    }
+
     /// Returns the next command.
     pub fn step(&mut self, now_ms: i64, image: &Image, doubts: &mut Doubts) -> Command {
         let (broker, failed_id) = (self.broker, self.failed_id);
@@ -276,7 +284,34 @@ fn any_of(image: &Image, keys: &[PartitionKey], holds: impl Fn(&Partition) -> bo
 
 #[cfg(test)]
 mod tests {
+    use metadata::Delta;
+    use wire::internal::metadata_log::{PartitionRecord, RegisterBrokerRecord, TopicRecord};
+
     use super::*;
+
+    // Found by the simulator: the directory never returned. Had the replica led, the broker would have halted.
+    #[test]
+    fn a_replica_that_another_directory_serves_again_does_not_prolong_the_outage() {
+        let (topic_id, failed, other) = (Uuid([1; 16]), Uuid([2; 16]), Uuid([3; 16]));
+        let broker = RegisterBrokerRecord { broker_id: 1, log_dirs: vec![other], ..RegisterBrokerRecord::default() };
+        let topic = TopicRecord { name: "t".into(), topic_id };
+        let partition = PartitionRecord { topic_id, replicas: vec![1, 2], isr: vec![1, 2], leader: 1, ..PartitionRecord::default() };
+        let mut image = Image::default();
+        for record in [broker.into(), topic.into(), partition.into()] {
+            image.apply(&record, &mut Delta::default()).unwrap();
+        }
+        let timing = Timing { failure_timeout_ms: 10, retry_backoff_ms: 5 };
+        let (mut outages, mut doubts) = (DirOutages::new(BrokerId(1), timing, 0), Doubts::new(BrokerId(1)));
+        outages.failed(0, failed, vec![(topic_id, 0)]);
+        outages.release_served(|_| false);
+        assert_eq!(outages.step(10, &image, &mut doubts), Command::Halt);
+        outages.release_served(|_| true);
+        assert_eq!(outages.step(10, &image, &mut doubts), Command::Close);
+
+        outages.closed(&[((topic_id, 0), None)]);
+        outages.release_served(|_| true);
+        assert_eq!(outages.step(10, &image, &mut doubts), Command::Wait(5, Waiting::Probation(5)));
+    }
 
     #[test]
     fn the_probation_of_a_flapping_directory_grows_until_it_has_been_steady() {

@@ -119,6 +119,8 @@ impl Logs {
         now_ms: i64,
     ) -> Result<Option<Progress>, Halt> {
         while let Some(slot) = self.slots.get_mut(index).filter(|slot| !slot.is_online()) {
+            slot.outages
+                .release_served(|key| self.partitions.values().any(|it| it.key == key));
             match slot.outages.step(now_ms, image, &mut self.doubts) {
                 Command::Wait(_, Waiting::Probation(_) | Waiting::Retry)
                     if !slot.is_given_up && slot.outages.is_overdue(now_ms, slot.rebuild_delay_ms) =>
