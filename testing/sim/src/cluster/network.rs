@@ -22,7 +22,7 @@ enum Fault {
     Slow,
 }
 
-/// The kinds of requests, for a seed in which the connections of one kind stall.
+/// The kinds of requests, for seeds in which the connections of some kinds stall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Traffic {
     Isr,
@@ -54,8 +54,8 @@ pub(super) struct Network {
     faults: BTreeMap<(Place, Place), Fault>,
     /// One message in so many is lost, and others are late.
     lossy: Option<u64>,
-    /// One message of this kind in so many stalls, while newer connections work.
-    stalls: Option<(Traffic, u64)>,
+    /// One message of each kind in so many stalls, while newer connections work.
+    stalls: Vec<(Traffic, u64)>,
 }
 
 impl Network {
@@ -64,20 +64,20 @@ impl Network {
             usual_ms,
             faults: BTreeMap::new(),
             lossy: None,
-            stalls: None,
+            stalls: Vec::new(),
         }
     }
 
-    /// In half of the seeds, the connections of one kind stall from now on.
+    /// Draws the kinds of connections that stall from now on.
     pub(super) fn draw_stalls(&mut self, random: &mut Random) {
         let kinds = [
-            (Traffic::Isr, 3),
+            (Traffic::Isr, 2),
             (Traffic::Lifecycle, 12),
-            (Traffic::Fetch, 50),
+            (Traffic::Fetch, one_of(random, [8, 50])),
             (Traffic::Produce, 20),
             (Traffic::Coordinators, 20),
         ];
-        self.stalls = Some(one_of(random, kinds)).filter(|_| random.one_in(2));
+        self.stalls = kinds.into_iter().filter(|_| random.one_in(5)).collect();
     }
 
     /// The delay of a message; `None` if it is lost.
@@ -94,16 +94,12 @@ impl Network {
         if self.lossy.is_some_and(|one_in| random.one_in(one_in)) {
             return None;
         }
+        let stalls = self.stalls.iter().find(|(kind, _)| *kind == traffic);
         let (held_ms, most_ms) = match self.faults.get(&link) {
             Some(Fault::Cut) => return None,
             Some(Fault::Paused(until_ms)) if now_ms < *until_ms => (until_ms - now_ms, self.usual_ms),
             Some(Fault::Slow) => (0, 1_200),
-            _ if self
-                .stalls
-                .is_some_and(|(kind, one_in)| kind == traffic && random.one_in(one_in)) =>
-            {
-                (0, STALL_MS)
-            }
+            _ if stalls.is_some_and(|(_, one_in)| random.one_in(*one_in)) => (0, STALL_MS),
             _ if self.lossy.is_some() && random.one_in(20) => (0, 3_000),
             _ => (0, self.usual_ms),
         };

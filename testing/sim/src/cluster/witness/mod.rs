@@ -11,6 +11,7 @@
 //! moment it serves, the first holds again for what it has.
 
 mod joins;
+mod late_proposals;
 mod stored;
 mod voters;
 
@@ -32,6 +33,7 @@ use super::node::{Hosted, Node};
 use super::setup::Setup;
 use crate::records::RecordNumber;
 use crate::violation::{Violation, must};
+use late_proposals::LateProposals;
 
 /// One process of a node.
 type Process = (BrokerId, u64);
@@ -51,6 +53,7 @@ struct Seen {
     /// The epoch it leads in.
     leads: Option<LeaderEpoch>,
     high_watermark: Offset,
+    log_start: Offset,
     /// So many committed records were compared with its log.
     compared: usize,
     /// It led, and had all that was committed after so many changes of that.
@@ -70,7 +73,9 @@ struct Consent {
 #[derive(Debug, Default)]
 pub(super) struct Witness {
     committed: BTreeMap<JournalKey, Vec<Committed>>,
-    /// How often that has changed.
+    /// The highest log start offset that any replica has had.
+    log_starts: BTreeMap<PartitionKey, Offset>,
+    /// How often `committed` has changed.
     changes: u64,
     /// What unclean elections have cost; `None` where there must be none.
     consents: Option<BTreeMap<JournalKey, Consent>>,
@@ -83,8 +88,10 @@ pub(super) struct Witness {
     positions: BTreeMap<Offset, LeaderEpoch>,
     voters: BTreeSet<ReplicaKey>,
     seen: BTreeMap<Process, Vec<(PartitionKey, Seen)>>,
+    pub(super) late_proposals: LateProposals,
     /// Whether changes are told on standard error.
     is_told: bool,
+    told: BTreeMap<(Process, PartitionKey), String>,
 }
 
 impl Witness {
@@ -205,6 +212,20 @@ impl Witness {
             let Some((_, before)) = seen.get_mut(place) else {
                 continue;
             };
+            let log_start = hosted.replica.log().log_start_offset();
+            if std::mem::replace(&mut before.log_start, log_start) < log_start {
+                let highest = self.log_starts.entry(id).or_default();
+                *highest = log_start.max(*highest);
+            }
+            if self.is_told {
+                self.tell(process, hosted);
+            }
+            // Its next leader would see no divergence before such a batch.
+            let (follows, latest) = (hosted.replica.following(), hosted.replica.log().latest_epoch());
+            must!(
+                follows.is_none_or(|it| latest <= Some(it.leader_epoch)),
+                "{process:?} has epoch {latest:?} in {tp}, and is {follows:?}"
+            );
             let is_same = before.leads == hosted.replica.leader_epoch()
                 && before.high_watermark == hosted.replica.high_watermark()
                 && (before.leads.is_none() || before.had_all_after == Some(self.changes));
@@ -216,6 +237,28 @@ impl Witness {
         seen.truncate(node.logs.partitions.len());
         self.seen.insert(process, seen);
         Ok(())
+    }
+
+    /// Prints the state of a replica if it has changed.
+    fn tell(&mut self, process: Process, hosted: &Hosted) {
+        let (replica, log) = (&hosted.replica, hosted.replica.log());
+        let offsets = [
+            log.log_start_offset(),
+            replica.high_watermark(),
+            log.synced_offset(),
+            log.log_end_offset(),
+        ];
+        let line = format!(
+            "{process:?} {}: leader {:?}; start, high watermark, durable, end {:?}; epoch {:?}; {} bytes",
+            log.topic_partition(),
+            replica.known_leader().map(|(id, epoch)| (id.0, epoch.0)),
+            offsets.map(|offset| offset.0),
+            log.latest_epoch().map(|epoch| epoch.0),
+            log.size()
+        );
+        if self.told.insert((process, hosted.key), line.clone()).as_ref() != Some(&line) {
+            eprintln!("        {line}");
+        }
     }
 
     fn look_at(
@@ -234,12 +277,6 @@ impl Witness {
             now.compared = now.compared.min(index(now.high_watermark));
         }
         let is_new_leader = now.leads != before.leads;
-        if self.is_told && (is_new_leader || now.high_watermark != before.high_watermark) {
-            let log = hosted.replica.log();
-            let (start, durable) = (log.log_start_offset(), log.synced_offset());
-            let (end, epoch) = (log.log_end_offset(), log.latest_epoch());
-            eprintln!("        {process:?} {tp}: {now:?}, {start}..{durable}..{end}, newest {epoch:?}");
-        }
         if let Some(epoch) = now.leads.filter(|_| is_new_leader) {
             now.compared = 0;
             let other = self.leaders.insert((key.clone(), epoch), process);
@@ -371,7 +408,11 @@ impl Witness {
                 .by_id(key.topic_id)
                 .and_then(|it| it.partition(tp.partition));
             let may_lead = state.is_some_and(|state| {
-                state.isr.contains(&node.id) || state.eligible_leader_replicas.contains(&node.id)
+                state.isr.contains(&node.id)
+                    || state.eligible_leader_replicas.contains(&node.id)
+                    || self
+                        .late_proposals
+                        .may_add(node.id, (key.topic_id, tp.partition), state, newest)
             });
             let Some(last) = committed.last().filter(|_| may_lead) else {
                 continue;
@@ -483,7 +524,15 @@ impl Witness {
             .all(|number| self.records(key).any(|it| it == Some(*number)))
     }
 
-    /// How much that is.
+    /// Whether retention has deleted an offset on some replica. A power failure may have brought it back.
+    pub(super) fn was_deleted(&self, key: &JournalKey, offset: Offset) -> bool {
+        let start = self
+            .log_starts
+            .get(&(key.topic_id, key.topic_partition.partition));
+        start.is_some_and(|start| offset < *start)
+    }
+
+    /// The number of committed records.
     pub(super) fn count(&self, key: &JournalKey) -> usize {
         self.of(key).len()
     }

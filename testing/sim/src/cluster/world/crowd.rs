@@ -293,7 +293,7 @@ impl World {
         }
         let mut logged = BTreeMap::new();
         for key in self.crowd.partitions.clone() {
-            let (tp, mut latest_start) = (&key.topic_partition, 0);
+            let tp = &key.topic_partition;
             for id in self.ids() {
                 let hosted = self.node(id).and_then(|node| node.logs.partitions.get(tp));
                 let log = hosted.map(|hosted| hosted.replica.log());
@@ -301,7 +301,6 @@ impl World {
                 else {
                     continue;
                 };
-                latest_start = latest_start.max(next.0);
                 while let Some(further) = self.read_committed(id, &key, next)? {
                     next = further;
                 }
@@ -316,7 +315,9 @@ impl World {
                 };
                 let counts = counts == Some(true);
                 *logged.entry(number).or_default() |= counts;
-                let is_due = self.crowd.kind == GroupKind::Share && counts && offset >= latest_start;
+                let is_due = self.crowd.kind == GroupKind::Share
+                    && counts
+                    && !self.witness.was_deleted(&key, Offset(offset));
                 must!(
                     !is_due || self.crowd.ledger.is_given_up(tp.partition, offset),
                     "the share group has passed over offset {offset} of {tp}"

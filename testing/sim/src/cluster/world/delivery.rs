@@ -45,6 +45,13 @@ impl World {
                 self.tell(|| format!("{asker:?} asks node {to}, {ticket}, in {delay_ms:?} ms: {question:?}"))
             }
         }
+        if let Question::Alter { id, epoch, proposals } = &question
+            && let Some(late_ms) = delay_ms.filter(|delay_ms| *delay_ms > TIMEOUT_MS)
+        {
+            self.witness
+                .late_proposals
+                .add(self.now_ms + late_ms, (*id, *epoch), proposals);
+        }
         self.asked.insert(
             ticket,
             Asked {

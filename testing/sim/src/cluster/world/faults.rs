@@ -53,6 +53,8 @@ pub(super) struct Ambush {
     one_in: u64,
     /// So soon after.
     within_ms: u64,
+    /// It strikes any node, not only the one where the moment occurred.
+    is_anywhere: bool,
 }
 
 impl Ambush {
@@ -85,6 +87,7 @@ impl Ambush {
             strike: one_of(random, STRIKES),
             one_in: one_of(random, [1, 3, 12]),
             within_ms: one_of(random, [5, 40, 400]),
+            is_anywhere: random.one_in(3),
         };
         random.one_in(2).then_some(ambush)
     }
@@ -132,7 +135,8 @@ impl World {
         };
         if !self.rests && self.random.one_in(ambush.one_in) {
             let after_ms = i64::try_from(self.random.below(ambush.within_ms)).unwrap_or(0);
-            self.post(after_ms, Event::Strike(id));
+            let target = self.any_node().filter(|_| ambush.is_anywhere);
+            self.post(after_ms, Event::Strike(target.unwrap_or(id)));
         }
     }
 
@@ -205,8 +209,15 @@ impl World {
                 .replicas
                 .iter()
                 .filter(|it| newest.cluster.is_active(**it));
-            may_lead().chain(may_join).all(serves) && may_lead().any(|other| *other != id)
+            may_lead().chain(may_join).all(serves)
+                && may_lead().any(|other| *other != id && self.would_vouch(*other))
         })
+    }
+
+    /// A broker that restarts with a directory that missed its last registration vouches for no replica.
+    fn would_vouch(&self, id: BrokerId) -> bool {
+        let registered = self.metadata.cluster.broker(id).map(|it| it.log_dirs.len());
+        registered == self.hosts.get(&id).map(|host| host.disks.len())
     }
 
     /// A process ends, alone or with its machine; the node is started again some time.

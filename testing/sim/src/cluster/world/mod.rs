@@ -400,6 +400,7 @@ impl World {
             )
         });
         if may_have_less || before != (self.metadata.position.offset, self.witness.changes()) {
+            self.witness.late_proposals.expire(self.now_ms);
             for node in self.hosts.values().filter_map(|host| host.node.as_ref()) {
                 self.witness.check_candidate(node, &self.metadata)?;
             }
@@ -440,6 +441,7 @@ impl World {
             Order::Stop => self.stop(id)?,
             Order::Exit => self.lose(id, End::Kill),
             Order::Happened(moment) => {
+                self.tell(|| format!("node {id}: {moment:?}"));
                 self.report.coverage.note(moment);
                 if moment == Moment::Coordinates {
                     // What a new coordinator lacks would soon be written over.

@@ -284,6 +284,8 @@ impl Logs {
             if dir.is_in_checkpoints(&tp) {
                 // The offsets of a deleted log must not pass for this one's.
                 self.checkpoint(slot)?;
+                let is_here = |other: &_| self.partitions.get(other).is_some_and(|it| it.slot == slot);
+                dir.forget_compacted(is_here).map_err(halt)?;
             }
             let log = Log::create(
                 place(&dir, &tp),
