@@ -40,8 +40,12 @@ impl RoleByImage {
                 RoleByImage::Leads(leadership(image, partition, broker, minimum))
             }
             Some(leader) => {
-                let following = Following { leader, leader_epoch: partition.leader_epoch };
-                match partition.isr.contains(&broker) || partition.eligible_leader_replicas.contains(&broker) {
+                let following = Following {
+                    leader,
+                    leader_epoch: partition.leader_epoch,
+                };
+                match partition.isr.contains(&broker) || partition.eligible_leader_replicas.contains(&broker)
+                {
                     true => RoleByImage::Follows(following),
                     false => RoleByImage::CatchesUp(following),
                 }

@@ -293,14 +293,30 @@ mod tests {
     #[test]
     fn a_replica_that_another_directory_serves_again_does_not_prolong_the_outage() {
         let (topic_id, failed, other) = (Uuid([1; 16]), Uuid([2; 16]), Uuid([3; 16]));
-        let broker = RegisterBrokerRecord { broker_id: 1, log_dirs: vec![other], ..RegisterBrokerRecord::default() };
-        let topic = TopicRecord { name: "t".into(), topic_id };
-        let partition = PartitionRecord { topic_id, replicas: vec![1, 2], isr: vec![1, 2], leader: 1, ..PartitionRecord::default() };
+        let broker = RegisterBrokerRecord {
+            broker_id: 1,
+            log_dirs: vec![other],
+            ..RegisterBrokerRecord::default()
+        };
+        let topic = TopicRecord {
+            name: "t".into(),
+            topic_id,
+        };
+        let partition = PartitionRecord {
+            topic_id,
+            replicas: vec![1, 2],
+            isr: vec![1, 2],
+            leader: 1,
+            ..PartitionRecord::default()
+        };
         let mut image = Image::default();
         for record in [broker.into(), topic.into(), partition.into()] {
             image.apply(&record, &mut Delta::default()).unwrap();
         }
-        let timing = Timing { failure_timeout_ms: 10, retry_backoff_ms: 5 };
+        let timing = Timing {
+            failure_timeout_ms: 10,
+            retry_backoff_ms: 5,
+        };
         let (mut outages, mut doubts) = (DirOutages::new(BrokerId(1), timing, 0), Doubts::new(BrokerId(1)));
         outages.failed(0, failed, vec![(topic_id, 0)]);
         outages.release_served(|_| false);
@@ -310,7 +326,10 @@ mod tests {
 
         outages.closed(&[((topic_id, 0), None)]);
         outages.release_served(|_| true);
-        assert_eq!(outages.step(10, &image, &mut doubts), Command::Wait(5, Waiting::Probation(5)));
+        assert_eq!(
+            outages.step(10, &image, &mut doubts),
+            Command::Wait(5, Waiting::Probation(5))
+        );
     }
 
     #[test]

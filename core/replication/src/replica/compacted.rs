@@ -36,8 +36,15 @@ impl<P, F: Clone> Replica<P, F> {
         let (config, end) = (self.log.config(), self.log.log_end_offset());
         // A new leader's high watermark may still be behind what was compacted in earlier epochs. A replica that is not
         // electable cannot become so before it has reached the leader's epoch.
-        let is_before_epoch = || batches(records).map_while(Result::ok).take(1).all(|it| it.header().leader_epoch < leader_epoch);
-        if !config.cleanup.compact || (end >= marks.high_watermark && (self.is_electable || !is_before_epoch())) {
+        let is_before_epoch = || {
+            batches(records)
+                .map_while(Result::ok)
+                .take(1)
+                .all(|it| it.header().leader_epoch < leader_epoch)
+        };
+        if !config.cleanup.compact
+            || (end >= marks.high_watermark && (self.is_electable || !is_before_epoch()))
+        {
             self.full_sync = None;
             return false;
         }

@@ -190,7 +190,9 @@ impl Filter {
         };
         let committed = self.committed.get(&header.producer_id);
         match known.batches().last() {
-            Some(_) => !header.attributes.is_control() && committed.is_none_or(|last| *last <= header.last_offset()),
+            Some(_) => {
+                !header.attributes.is_control() && committed.is_none_or(|last| *last <= header.last_offset())
+            }
             None => header.attributes.is_control() && known.epoch == header.producer_epoch,
         }
     }

@@ -263,7 +263,9 @@ impl Cleaning {
             *index += 1;
             return Ok(CleanProgress::Moved(0));
         }
-        let Filter { latest, committed, .. } = &mut self.filter;
+        let Filter {
+            latest, committed, ..
+        } = &mut self.filter;
         let limit = log.config.decompression_limit;
         let mut full_at = None;
         let read = current.next(self.read_bytes, limit, |stored| {

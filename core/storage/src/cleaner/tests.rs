@@ -459,7 +459,9 @@ fn rule_118_a_producers_last_committed_batch_stays_while_its_later_ones_can_be_l
     // With six, the log remembers no committed batch.
     for uncommitted in [1, 6] {
         let mut topic = Topic::new();
-        topic.add_of((7, 0), false, &["a=1"]).add_of((7, 1), false, &["a=2"]);
+        topic
+            .add_of((7, 0), false, &["a=1"])
+            .add_of((7, 1), false, &["a=2"]);
         topic.add(&["a=3"]).roll();
         for sequence in 2..2 + uncommitted {
             topic.add_of((7, sequence), false, &["b=1"]);
@@ -467,9 +469,15 @@ fn rule_118_a_producers_last_committed_batch_stays_while_its_later_ones_can_be_l
         sync(&mut topic.log);
         let log = topic.log.to_clean(Offset(3)).unwrap();
         let dirt = log.look(None, NOW).unwrap();
-        topic.run(Cleaning::begin(log, dirt, LIMITS, [1, 2], NOW).unwrap()).unwrap();
+        topic
+            .run(Cleaning::begin(log, dirt, LIMITS, [1, 2], NOW).unwrap())
+            .unwrap();
         assert_eq!(topic.content()[..2], ["1..1 empty", "2..2 2:a=3"]);
-        assert_eq!(topic.roll().clean().content()[0], "2..2 2:a=3", "they are committed now");
+        assert_eq!(
+            topic.roll().clean().content()[0],
+            "2..2 2:a=3",
+            "they are committed now"
+        );
     }
 }
 

@@ -112,7 +112,11 @@ fn with_a_stale_high_watermark(in_sync: &[usize]) -> Stage {
     stage.now_ms += DELETE_RETENTION_MS;
     stage.compact(0);
     let leader = stage.nodes.remove(0);
-    let replica = Replica::new(leader.replica.into_log(&mut Vec::new()), Durability::Fsync, Offset::ZERO);
+    let replica = Replica::new(
+        leader.replica.into_log(&mut Vec::new()),
+        Durability::Fsync,
+        Offset::ZERO,
+    );
     stage.nodes.insert(0, Node { replica, ..leader });
     stage.least = 3;
     stage.elect(0, 3, in_sync);
@@ -133,7 +137,10 @@ fn nor_does_it_if_the_leaders_high_watermark_is_still_behind_the_gap() {
 // A mirror leaves such gaps in uncommitted records.
 #[test]
 fn a_follower_in_the_isr_keeps_its_log_at_a_gap() {
-    assert_eq!(with_a_stale_high_watermark(&[0, 1]).fetch_one(1), Heard::Records(1));
+    assert_eq!(
+        with_a_stale_high_watermark(&[0, 1]).fetch_one(1),
+        Heard::Records(1)
+    );
 }
 
 #[test]

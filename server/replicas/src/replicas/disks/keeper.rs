@@ -94,7 +94,8 @@ impl Keeper {
         let mut recovered: Option<Recovered> = None;
         loop {
             let (replicas, image) = (self.replicas().clone(), self.monitor.metadata.image());
-            self.outages.release_served(|key| replicas.partition_by_id(key.0, key.1).is_some());
+            self.outages
+                .release_served(|key| replicas.partition_by_id(key.0, key.1).is_some());
             let attempt = match replicas.with_doubts(|doubts| self.outages.step(steady_ms(), &image, doubts))
             {
                 Command::Wait(pause_ms, waiting) => {
