@@ -139,8 +139,9 @@ impl Store {
         Ok(self.log.truncate_alone(end, now_ms)?)
     }
 
-    /// The log is about to end there.
+    /// The log is about to end there. That may be beyond what is durable yet: at a fetched snapshot, or in unsynced records.
     fn note_at_most(&mut self, end: Offset) -> Result<(), LogError> {
+        let end = end.min(self.log.synced_offset());
         if end < self.noted_synced || self.noted_synced == Offset::ZERO {
             synced::write(&*self.disk, &self.dir, end)?;
             self.noted_synced = end;
@@ -458,6 +459,15 @@ mod tests {
         let mut store = store();
         store.truncate(Offset(4), 0).unwrap();
         assert_eq!((store.next_offset(), noted(&store)), (Offset(3), Offset(3)));
+    }
+
+    // Found by the simulator: a power failure before the snapshot was durable left a controller that refused to start.
+    #[test]
+    fn the_first_note_after_a_start_is_not_above_what_is_durable() {
+        let mut store = store();
+        store.noted_synced = Offset::ZERO;
+        store.note_at_most(Offset(35)).unwrap();
+        assert_eq!(noted(&store), Offset(6));
     }
 
     #[test]
