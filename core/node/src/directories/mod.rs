@@ -3,6 +3,7 @@
 
 mod doubts;
 mod outage;
+mod superseded;
 
 use std::sync::Arc;
 
@@ -11,6 +12,7 @@ use model::{BrokerId, Uuid};
 
 pub use doubts::Doubts;
 pub use outage::{Command, DirOutages, Found, Loss, Timing, Waiting};
+pub use superseded::superseded;
 
 /// An entry of `log.dirs`.
 pub trait DirSlot {

@@ -27,7 +27,6 @@ use storage::{
 use super::dir::{DirHealth, Holds, HostedDir, is_out_of_descriptors};
 use super::partition::HostedPartition;
 use super::repairs::Repairs;
-use super::superseded::superseded;
 use super::table::{Hosted, Topics};
 use super::threads::in_parallel;
 use super::{OpenReplicas, ReplicasError};
@@ -132,6 +131,27 @@ pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
         topics: take_in(all)?,
         repairs,
     })
+}
+
+fn superseded(
+    open: &OpenReplicas,
+    opened: &OpenedDir,
+    elsewhere: BTreeSet<TopicPartition>,
+) -> Result<BTreeSet<TopicPartition>, OpenError> {
+    if open.config.log_dirs.len() < 2 {
+        return Ok(elsewhere);
+    }
+    let is_open = |path: &Path| {
+        open.dirs
+            .iter()
+            .chain([opened])
+            .any(|dir| dir.log_dir.path() == path)
+    };
+    let dirs = (
+        open.dirs.as_slice(),
+        !open.config.log_dirs.iter().all(|path| is_open(path)),
+    );
+    node::directories::superseded(opened, dirs, &open.image, open.config.node_id, elsewhere)
 }
 
 /// Opens the logs of one directory of a broker that runs, and has these partitions in others.

@@ -35,7 +35,6 @@ mod sharing;
 mod skipped;
 mod start_log;
 mod stop;
-mod superseded;
 mod sync_times;
 mod syncer;
 mod table;
