@@ -59,7 +59,7 @@ pub fn run(seed: u64, options: Options) -> Result<Report, Violation> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use planted::Plant;
+    use planted::{Place, Plant};
 
     fn some_seeds(nodes: i32, seeds: std::ops::Range<u64>) -> Report {
         let options = Options {
@@ -98,12 +98,6 @@ mod tests {
         some_seeds(1, 0..20);
     }
 
-    /// Once in 100,000 seeds.
-    #[test]
-    fn a_follower_whose_log_ends_inside_of_the_leaders_first_batch_begins_anew() {
-        some_seeds(3, 91_237..91_238);
-    }
-
     #[test]
     fn one_seed_run_twice_gives_equal_traces() {
         for seed in [3, 14, 15] {
@@ -115,59 +109,64 @@ mod tests {
         }
     }
 
-    /// Each is found by few seeds; the other plants take more than a test has time for.
+    /// These take few seeds. `--plants` looks for the others too.
+    fn assert_found(plants: &[Plant]) {
+        for plant in plants {
+            let options = Options {
+                nodes: if plant.place() == Place::Node { 1 } else { 3 },
+                planted: Some(*plant),
+                ..Options::default()
+            };
+            assert!((0..150).any(|seed| run(seed, options).is_err()), "{plant:?}");
+        }
+    }
+
+    #[test]
+    fn planted_storage_bugs_are_found() {
+        assert_found(&[
+            Plant::NoSync,
+            Plant::ReuseEarly,
+            Plant::NoChecksums,
+            Plant::WindowOfFour,
+        ]);
+    }
+
     #[test]
     fn what_the_model_of_replication_found_is_found_when_planted() {
-        let plants = [
+        assert_found(&[
             Plant::CountTheCache,
             Plant::CountUncompared,
             Plant::CommitAlone,
             Plant::ActOnOldMetadata,
             Plant::CutAtWatermark,
-        ];
-        for plant in plants {
-            let options = Options {
-                planted: Some(plant),
-                ..Options::default()
-            };
-            assert!((0..150).any(|seed| run(seed, options).is_err()), "{plant:?}");
-        }
+        ]);
+    }
+
+    #[test]
+    fn reverted_replication_fixes_are_found() {
+        assert_found(&[Plant::CompactEpochStart, Plant::JoinBelowMinimum]);
     }
 
     #[test]
     fn what_moves_disks_and_voters_must_not_do_is_found_when_planted() {
-        let plants = [
+        assert_found(&[
             Plant::CompleteEarly,
             Plant::RemovedStaysEligible,
             Plant::KeepRemoved,
             Plant::ReplacedStaysEligible,
             Plant::TwoChangesAtOnce,
-        ];
-        for plant in plants {
-            let options = Options {
-                planted: Some(plant),
-                ..Options::default()
-            };
-            assert!((0..150).any(|seed| run(seed, options).is_err()), "{plant:?}");
-        }
+        ]);
     }
 
     #[test]
     fn what_coordinators_and_their_clients_must_not_do_is_found_when_planted() {
-        let plants = [
+        assert_found(&[
             Plant::NoVerification,
             Plant::NoEpochBump,
             Plant::AssignBeforeRevoked,
             Plant::AcknowledgeBeforeDurable,
             Plant::AnswerBeforeCommit,
             Plant::ErrorMeansUnwritten,
-        ];
-        for plant in plants {
-            let options = Options {
-                planted: Some(plant),
-                ..Options::default()
-            };
-            assert!((0..150).any(|seed| run(seed, options).is_err()), "{plant:?}");
-        }
+        ]);
     }
 }

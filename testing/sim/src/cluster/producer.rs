@@ -35,6 +35,10 @@ pub(super) struct Producer {
     may_lose: bool,
     /// Retention or compaction may remove the batches by which a new leader would recognise a retry.
     may_be_forgotten: bool,
+    /// The offset of its last acknowledged batch, and whether retention has deleted such a batch since its last epoch bump.
+    /// The log then takes a late duplicate for new, as Kafka does, and expects what follows that.
+    acknowledged_at: Option<Offset>,
+    was_forgotten: bool,
     records: Numbered,
     batches: BTreeMap<u64, Batch>,
     /// The first batch on the current connection.
@@ -55,6 +59,8 @@ impl Producer {
             acks,
             may_lose: acks != Acks::All || config.may_lose(),
             may_be_forgotten: cleanup.delete || cleanup.compact,
+            acknowledged_at: None,
+            was_forgotten: false,
             records: Numbered::new(number),
             batches: BTreeMap::new(),
             first: 0,
@@ -89,6 +95,7 @@ impl Producer {
         let topic_id = topic.map_or(Uuid::ZERO, |topic| topic.id);
         if std::mem::replace(&mut self.topic_id, topic_id) != topic_id {
             self.batches.clear();
+            self.acknowledged_at = None;
         }
         topic?.partition(self.tp.partition)?.leader
     }
@@ -141,6 +148,9 @@ impl Producer {
             topic_partition: self.tp.clone(),
         };
         let mut acknowledged = 0;
+        self.was_forgotten |= self
+            .acknowledged_at
+            .is_some_and(|at| witness.was_deleted(&key, at));
         match (answer, self.batches.get_mut(&number)) {
             (Some(Answer::Produced(Ok(first))), Some(batch)) => {
                 if self.acks == Acks::All {
@@ -148,6 +158,7 @@ impl Producer {
                     acknowledged = batch.numbers.len();
                 }
                 self.batches.remove(&number);
+                self.acknowledged_at = self.acknowledged_at.max(Some(first));
             }
             (Some(Answer::Produced(Err(error))), Some(batch)) => {
                 (batch.is_in_flight, batch.error) = (false, Some(error))
@@ -160,7 +171,8 @@ impl Producer {
             None => {}
             Some((.., error)) if is_retriable(error) => {}
             Some((number, _, ErrorCode::OutOfOrderSequenceNumber)) if number > self.first => {}
-            Some((.., ErrorCode::OutOfOrderSequenceNumber)) if self.may_lose => {
+            Some((.., ErrorCode::OutOfOrderSequenceNumber)) if self.may_lose || self.was_forgotten => {
+                self.was_forgotten = false;
                 self.batches.clear();
                 self.records.begin_anew();
             }

@@ -15,7 +15,9 @@ use planted::{Plant, Planted};
 pub(crate) enum Setup {
     /// Every topic is on stable storage: nothing is lost, whoever loses power, and how often.
     Usual,
-    /// The same with one node that counts, and keeps, what one of Apache Kafka does: what its page cache has.
+    /// Nothing crashes, so the cluster stays busy, while connections stall, metadata lags and leaders change.
+    Delays,
+    /// Like the usual one, with one node that counts, and keeps, what one of Apache Kafka does: what its page cache has.
     WithKafka,
     /// One topic is acknowledged from the page cache. A process ends only where another is in sync.
     PageCache,
@@ -26,7 +28,7 @@ pub(crate) enum Setup {
 }
 
 impl Setup {
-    /// One of ten clusters is of each kind but the usual one. A planted fault that can show in one kind only is looked for there.
+    /// A planted bug that can show in only one kind of cluster is looked for there.
     pub(super) fn draw(nodes: i32, planted: Planted, random: &mut Random) -> Setup {
         let drawn = random.below(10);
         if let Some(setup) = planted.and_then(Setup::of_plant) {
@@ -38,6 +40,7 @@ impl Setup {
             1 => Setup::PageCache,
             2 => Setup::NewDisks,
             3 => Setup::Unclean,
+            4 | 5 => Setup::Delays,
             _ => Setup::Usual,
         }
     }
@@ -80,9 +83,10 @@ pub(super) struct Pace {
 
 impl Pace {
     /// How long the disk and the loader of one node take: some are always slow.
-    pub(super) fn of_node(self, random: &mut Random) -> (u64, u64) {
+    pub(super) fn of_node(self, setup: Setup, random: &mut Random) -> (u64, u64) {
         let disk_ms = if random.one_in(6) { 2_000 } else { self.disk_ms };
-        let loader_ms = if random.one_in(6) { 2_000 } else { self.loader_ms };
+        let lags = random.one_in(if setup == Setup::Delays { 3 } else { 6 });
+        let loader_ms = if lags { 2_000 } else { self.loader_ms };
         (disk_ms, loader_ms)
     }
 

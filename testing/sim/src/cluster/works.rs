@@ -16,6 +16,8 @@ pub(crate) struct Works {
     pub(crate) disks: bool,
     /// Replicas move between the log directories of their brokers.
     pub(crate) dir_moves: bool,
+    /// Preferred leaders change, so that running leaders are deposed.
+    pub(crate) elections: bool,
     /// Voters come and go.
     pub(crate) voters: Option<Voting>,
 }
@@ -50,8 +52,8 @@ impl Works {
             _ => {
                 let disks = match setup {
                     Setup::NewDisks => !random.one_in(4),
-                    Setup::Usual => random.one_in(5),
-                    Setup::WithKafka | Setup::PageCache | Setup::Unclean => false,
+                    Setup::Usual => random.one_in(3),
+                    Setup::Delays | Setup::WithKafka | Setup::PageCache | Setup::Unclean => false,
                 };
                 (random.one_in(3), disks, random.one_in(4))
             }
@@ -60,6 +62,7 @@ impl Works {
             moves,
             disks,
             dir_moves: random.one_in(if disks { 2 } else { 6 }),
+            elections: nodes > 1 && !moves && (setup == Setup::Delays || random.one_in(6)),
             voters: voters.then_some(voting),
         }
     }

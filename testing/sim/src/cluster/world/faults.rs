@@ -2,6 +2,7 @@
 //! happened, when a fault does the most harm.
 
 use model::{BrokerId, Offset, Uuid, is_internal};
+use planted::Plant;
 use replication::Isolation;
 use storage::{Random, SimDisk, SimFaults};
 
@@ -58,6 +59,11 @@ pub(super) struct Ambush {
 }
 
 impl Ambush {
+    /// The moment after which alone a planted bug can show.
+    pub(super) fn aim_for(plant: Plant) -> Option<Moment> {
+        (plant == Plant::KeepEpochs).then_some(Moment::Truncated)
+    }
+
     /// In half of the seeds there is one: for this moment, or else for any.
     pub(super) fn draw(aim: Option<Moment>, random: &mut Random) -> Option<Ambush> {
         const MOMENTS: [Moment; 10] = [
@@ -112,6 +118,8 @@ impl World {
         let fault = self.random.below(100);
         self.tell(|| format!("fault {fault} at node {id}"));
         match fault {
+            0..=19 if self.config.setup == Setup::Delays => self.cut_between(id),
+            20..=34 | 85..=89 if self.config.setup == Setup::Delays => self.network.heal_links(),
             0..=14 => self.harm(id, End::Kill),
             15..=29 => self.harm(id, End::PowerCut),
             30..=34 => self.cut_power_of_most(),
@@ -146,6 +154,11 @@ impl World {
         };
         self.tell(|| format!("{ambush:?} strikes at node {id}"));
         match ambush.strike {
+            Strike::Kill | Strike::PowerCut | Strike::PowerCutOfMost | Strike::Isolate
+                if self.config.setup == Setup::Delays =>
+            {
+                self.cut_between(id)
+            }
             Strike::Kill => self.harm(id, End::Kill),
             Strike::PowerCut => self.harm(id, End::PowerCut),
             Strike::PowerCutOfMost => self.cut_power_of_most(),

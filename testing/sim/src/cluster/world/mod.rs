@@ -202,7 +202,12 @@ impl World {
             witness: Witness::new(setup, options.is_told),
             config,
             kafkas: any_node.ok().filter(|_| setup == Setup::WithKafka).map(BrokerId),
-            ambush: Ambush::draw(works.moment(&mut of_works), &mut random),
+            ambush: Ambush::draw(
+                works
+                    .moment(&mut of_works)
+                    .or(options.planted.and_then(Ambush::aim_for)),
+                &mut random,
+            ),
             has_topic: false,
             late_until_ms: 0,
             had_fleeting_topic: false,
@@ -237,7 +242,10 @@ impl World {
         while self.now_ms < slow_from {
             self.next()?;
         }
-        self.network.draw_stalls(&mut self.random);
+        self.network.draw_stalls(
+            if self.config.setup == Setup::Delays { 2 } else { 8 },
+            &mut self.random,
+        );
         for host in self.hosts.values_mut() {
             (host.disk_ms, host.loader_ms) = host.usual_ms;
         }
@@ -534,7 +542,7 @@ impl World {
 fn host(id: BrokerId, (setup, works): (Setup, Works), pace: Pace, random: &mut Random) -> Host {
     let has_two_dirs = works.disks || works.dir_moves;
     let has_metadata_disk = has_two_dirs || setup == Setup::NewDisks || works.voters.is_some();
-    let usual_ms = pace.of_node(random);
+    let usual_ms = pace.of_node(setup, random);
     Host {
         disks: (0..=u8::from(has_two_dirs))
             .map(|_| SimDisk::new(random.bits()))

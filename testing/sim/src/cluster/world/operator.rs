@@ -21,6 +21,7 @@ use crate::violation::{Violation, must};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Work {
     Moves,
+    Elections,
     Disks,
     DirMoves,
     Voters,
@@ -43,6 +44,7 @@ impl World {
         let works = self.config.works;
         let all = [
             works.moves.then_some(Work::Moves),
+            works.elections.then_some(Work::Elections),
             works.disks.then_some(Work::Disks),
             works.dir_moves.then_some(Work::DirMoves),
             works.voters.map(|_| Work::Voters),
@@ -58,6 +60,7 @@ impl World {
             return Ok(());
         }
         let most_ms = match work {
+            Work::Elections => 200,
             Work::Moves => one_of(&mut self.random, [50, 300, 1_200]),
             Work::Disks => 3_000,
             Work::DirMoves | Work::Voters => 500,
@@ -74,6 +77,7 @@ impl World {
             }
             _ if waits => {}
             Work::Moves => self.move_partition(),
+            Work::Elections => self.rotate_replicas(),
             Work::Voters => self.change_voters(),
         }
         Ok(())
@@ -126,6 +130,23 @@ impl World {
         };
         self.operator.last_move = Some(wanted.clone());
         self.ask_controller(Work::Moves, Question::Administer(Change::Reassign(wanted)));
+    }
+
+    /// Prefers another leader for a partition.
+    fn rotate_replicas(&mut self) {
+        let all = self.metadata.topics.partitions();
+        let all = all.map(|(topic, partition, state)| {
+            let mut replicas = state.replicas.clone();
+            replicas.rotate_left(1);
+            Reassignment {
+                topic: topic.name.clone(),
+                partition,
+                replicas: Some(replicas),
+            }
+        });
+        if let Some(wanted) = self.any_of(all.collect()) {
+            self.ask_controller(Work::Elections, Question::Administer(Change::Reassign(wanted)));
+        }
     }
 
     /// The controller has answered, or has not.

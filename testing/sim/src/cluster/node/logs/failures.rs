@@ -147,7 +147,7 @@ impl Logs {
 
     fn reopen(&mut self, index: usize, disk: &SimDisk, image: &Image, now_ms: i64) -> Result<(), Halt> {
         let dir = Dir::lock(disk, (self.broker, index), &mut self.entropy)?;
-        let logs = self.recover(index, &dir.opened.log_dir, Shutdown::Unclean, image, now_ms)?;
+        let logs = self.recover(index, &dir.opened, Shutdown::Unclean, image, now_ms)?;
         let Some(slot) = self.slots.get_mut(index) else {
             return Ok(());
         };

@@ -13,7 +13,7 @@ use metadata::Image;
 use metadata::image::{Partition, Topic};
 use model::{BrokerEpoch, BrokerId, CLUSTER_METADATA, Offset, TopicPartition, Uuid};
 use node::PartitionKey;
-use node::directories::{DirSlot as _, Doubts, assigned_dir, has_lost_dir, may_rebuild};
+use node::directories::{DirSlot as _, Doubts, assigned_dir, has_lost_dir, may_rebuild, superseded};
 use node::early_mark::EarlyMark;
 use node::kept::OpenedDir;
 use node::sequences::RefusedBatches;
@@ -171,13 +171,7 @@ impl Logs {
             .map(|(slot, it)| (slot, it.clone()))
             .collect::<Vec<_>>()
         {
-            let found = self.recover(
-                slot,
-                &opened.log_dir,
-                opened.last_shutdown.shutdown,
-                image,
-                now_ms,
-            )?;
+            let found = self.recover(slot, &opened, opened.last_shutdown.shutdown, image, now_ms)?;
             self.partitions.extend(found);
         }
         Ok(())
@@ -186,11 +180,20 @@ impl Logs {
     fn recover(
         &mut self,
         slot: usize,
-        dir: &LogDir,
+        opened: &OpenedDir,
         shutdown: Shutdown,
         image: &Image,
         now_ms: i64,
     ) -> Result<Partitions, Halt> {
+        let (dir, online): (_, Vec<_>) = (&*opened.log_dir, self.dirs().map(|(_, it)| it.clone()).collect());
+        let hosted = self.partitions.keys().cloned().collect();
+        let is_one_away = self
+            .slots
+            .iter()
+            .enumerate()
+            .any(|(index, it)| index != slot && it.dir.is_none());
+        let elsewhere =
+            superseded(opened, (&online, is_one_away), image, self.broker, hosted).map_err(halt)?;
         let (disk, checkpoints) = (&**dir.disk(), dir.checkpoints().map_err(halt)?);
         let journal = JournalContent::read(disk, dir.path()).map_err(halt)?;
         if let Some(damage) = journal.damage().first() {
@@ -199,7 +202,7 @@ impl Logs {
         let mut found = Partitions::new();
         for folder in dir.partition_folders().map_err(halt)? {
             let tp = folder.topic_partition.clone();
-            let Some(topic_id) = self.owner(dir, &folder, image)? else {
+            let Some(topic_id) = self.owner(dir, &folder, image, &elsewhere)? else {
                 continue;
             };
             let offset_in = |offsets: &OffsetMap| offsets.get(&tp).copied().unwrap_or(Offset::ZERO);
@@ -243,7 +246,13 @@ impl Logs {
     }
 
     /// The topic id of a folder that holds a replica of this broker. Other live folders are set aside.
-    fn owner(&mut self, dir: &LogDir, folder: &PartitionFolder, image: &Image) -> Result<Option<Uuid>, Halt> {
+    fn owner(
+        &mut self,
+        dir: &LogDir,
+        folder: &PartitionFolder,
+        image: &Image,
+        elsewhere: &BTreeSet<TopicPartition>,
+    ) -> Result<Option<Uuid>, Halt> {
         let tp = &folder.topic_partition;
         if folder.kind == FolderKind::Deleted {
             dir.remove_folder(&folder.path).map_err(halt)?;
@@ -254,8 +263,7 @@ impl Logs {
         let metadata = PartitionMetadata::read(&**dir.disk(), &folder.path).map_err(halt)?;
         let topic = metadata.and_then(|metadata| image.topics.by_id(metadata.topic_id));
         let partition = topic.and_then(|topic| topic.partition(tp.partition));
-        if partition.is_some_and(|it| it.replicas.contains(&self.broker)) && !self.partitions.contains_key(tp)
-        {
+        if partition.is_some_and(|it| it.replicas.contains(&self.broker)) && !elsewhere.contains(tp) {
             return Ok(topic.map(|topic| topic.id));
         }
         let retired = dir.retire_folder(&folder.path, FolderKind::Stray, self.unique());
