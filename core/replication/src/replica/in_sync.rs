@@ -139,6 +139,10 @@ impl<P, F: Clone> Replica<P, F> {
                 leading.forget_proposal();
                 leading.is_paused = true;
             }
+            ProposalAnswer::Unknown if Plant::ForgetProposals.is_planted() => {
+                leading.forget_proposal();
+                leading.is_paused = true;
+            }
             ProposalAnswer::Refused => {
                 proposed.reordering.get_or_insert(Order::LeaderLast);
                 proposed.is_to_repeat = true;

@@ -267,14 +267,8 @@ impl Node {
         self.is_proposing = true;
         self.orders.push(Order::Happened(Moment::Proposed));
         if Plant::ForgetProposals.is_planted() {
-            for (key, proposal) in &made {
-                let unchanged = ProposalAnswer::Made {
-                    partition_epoch: proposal.partition_epoch,
-                };
-                self.logs.with(*key, |it, woken| {
-                    it.replica.proposal_answered(proposal, unchanged, woken)
-                });
-            }
+            self.altered(made.clone(), None);
+            self.is_proposing = true;
         }
         if !self.ask_controller(Flight::Alter(made.clone()), question) {
             self.altered(made, None);

@@ -202,7 +202,8 @@ impl Node {
     pub(super) fn wake_lifecycle(&mut self, now_ms: i64) {
         match &self.stage {
             Stage::Registering(registration) => {
-                if !self.ask_controller(Flight::Register, Question::Register(registration.clone())) {
+                let question = Question::Register(registration.clone());
+                if !self.ask_controller(Flight::Register, question) {
                     self.wake_after(Alarm::Lifecycle, RETRY_MS);
                 }
             }

@@ -352,14 +352,16 @@ impl Node {
     fn step_outage(&mut self, slot: usize, now_ms: i64) -> Result<(), Halt> {
         while let Some(progress) = self.logs.step_outage(slot, &self.image, self.epoch, now_ms)? {
             match progress {
-                Progress::Wait(pause_ms) => return Ok(self.wake_after(Alarm::Outage(slot), pause_ms)),
-                Progress::Exit => return Ok(self.orders.push(Order::Exit)),
+                Progress::Wait(pause_ms) => self.wake_after(Alarm::Outage(slot), pause_ms),
+                Progress::Exit => self.orders.push(Order::Exit),
                 Progress::Changed => {
                     let image = self.image.clone();
                     self.act_on(&image, &Delta::of_whole(&image), now_ms)?;
                     self.wake_lifecycle(now_ms);
+                    continue;
                 }
             }
+            break;
         }
         Ok(())
     }

@@ -25,7 +25,7 @@ use super::witness::Witness;
 use super::works::Works;
 use crate::records::{BEGINNING_MS, DATA, FLEETING};
 use crate::report::{Moment, Report};
-use crate::violation::{Halt, Violation};
+use crate::violation::{Halt, Violation, must};
 use crowd::Crowd;
 use faults::{Ambush, End};
 use operator::{Operator, Work, moved};
@@ -35,6 +35,8 @@ const CLIENTS: Place = 0;
 
 /// For how long clients work before things fail: the first faults meet transactions and groups that are under way.
 const HEAD_START_MS: i64 = 400;
+/// More events in one millisecond are a busy loop.
+const EVENTS_AT_ONCE_MAX: u32 = 50_000;
 
 /// A machine.
 struct Host {
@@ -130,6 +132,8 @@ pub(super) struct World {
     random: Random,
     now_ms: i64,
     events: BTreeMap<(i64, u64), Event>,
+    /// Since the clock last advanced.
+    events_at_once: u32,
     /// When the patience with each question ends, in that order. Most are answered before: those are no events.
     deadlines: VecDeque<(i64, Ticket)>,
     number: u64,
@@ -189,6 +193,7 @@ impl World {
             options,
             now_ms: BEGINNING_MS,
             events: BTreeMap::new(),
+            events_at_once: 0,
             deadlines: VecDeque::new(),
             number: 0,
             hosts,
@@ -296,6 +301,15 @@ impl World {
         let Some((at, event)) = self.pop() else {
             return Err(Violation("nothing happens any more".to_owned()));
         };
+        self.events_at_once = if at > self.now_ms {
+            0
+        } else {
+            self.events_at_once + 1
+        };
+        must!(
+            self.events_at_once < EVENTS_AT_ONCE_MAX,
+            "a busy loop: events follow each other and no time passes"
+        );
         self.now_ms = at.max(self.now_ms);
         let process = match &event {
             Event::Question(id, ..) | Event::Alarm(id, ..) => Some(*id),
