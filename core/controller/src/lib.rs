@@ -75,8 +75,8 @@ pub use reassignments::{
     Reassignment, ReassignmentError, ReassignmentResults, ReplicationFactorChange, alter_reassignments,
 };
 pub use registration::{
-    BrokerRegistration, CONTROLLER_REGISTRATION, ControllerRegistration, KeptLogs, register_broker,
-    register_controller,
+    BrokerRegistration, CONTROLLER_REGISTRATION, ControllerRegistration, DIRECTORY_ASSIGNMENT, KeptLogs,
+    register_broker, register_controller,
 };
 pub use restart::{Concerned, Fetcher, Reason, RestartAnswer, RestartQuestion, can_restart};
 pub use scram_credentials::{

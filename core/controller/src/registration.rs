@@ -21,7 +21,7 @@ use crate::{Context, Decision};
 /// The level of `metadata.version` from which on controllers register (KIP-919).
 pub const CONTROLLER_REGISTRATION: i16 = 15;
 /// The level of `metadata.version` from which on records name log directories (KIP-858).
-const DIRECTORY_ASSIGNMENT: i16 = 17;
+pub const DIRECTORY_ASSIGNMENT: i16 = 17;
 /// The first ids, which stand for something else than a directory (KIP-858).
 const RESERVED_DIRECTORIES: u128 = 100;
 /// What a node may say of itself. It is one record, which has to fit into a batch that followers fetch in time.

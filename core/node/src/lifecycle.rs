@@ -5,12 +5,13 @@
 
 use std::collections::BTreeSet;
 
-use controller::{BrokerHeartbeat, BrokerWish};
+use controller::{BrokerHeartbeat, BrokerWish, DIRECTORY_ASSIGNMENT};
 use metadata::Image;
+use metadata::image::DIRECTORY_MIGRATING;
 use model::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
 use planted::Plant;
 
-use crate::PartitionKey;
+use crate::{PartitionKey, partition_in};
 
 /// The pause after a failed request, and between the heartbeats of a broker that wants to change its state.
 pub const RETRY_MS: i64 = 50;
@@ -232,7 +233,10 @@ impl Lifecycle {
     /// its epoch, with Apache Kafka's controller too.
     fn amend(&mut self, now_ms: i64, image: &Image, broker: &mut impl BrokerState) -> Option<Command> {
         let registered = image.cluster.broker(self.id);
-        let registered = registered.filter(|it| it.epoch == self.epoch && !it.log_dirs.is_empty())?;
+        // A registration from before this level has no directories, and gets them now (KAFKA-16162).
+        let names_dirs = image.features.metadata_version() >= Some(DIRECTORY_ASSIGNMENT);
+        let registered =
+            registered.filter(|it| it.epoch == self.epoch && (names_dirs || !it.log_dirs.is_empty()))?;
         let log_dirs = broker.working_dirs();
         let (known, returned): (Vec<Uuid>, Vec<Uuid>) =
             log_dirs.iter().partition(|id| registered.log_dirs.contains(id));
@@ -273,7 +277,16 @@ impl Lifecycle {
     }
 
     fn assign_dirs(&mut self, now_ms: i64, image: &Image, broker: &impl BrokerState) -> Command {
-        let misplaced = broker.misplaced(image);
+        let mut misplaced = broker.misplaced(image);
+        // The controller would take a directory that is not registered for a failed one.
+        if image
+            .cluster
+            .broker(self.id)
+            .is_none_or(|it| it.log_dirs.is_empty())
+        {
+            let recorded = |key| partition_in(image, key)?.directory_of(self.id);
+            misplaced.retain(|(key, _)| recorded(*key) != Some(DIRECTORY_MIGRATING));
+        }
         if misplaced.is_empty() {
             return self.heartbeat(now_ms, image, broker);
         }
@@ -325,5 +338,120 @@ impl Lifecycle {
             true => Command::Sleep(RETRY_MS),
             false => Command::Sleep(self.heartbeat_interval_ms),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::image::METADATA_VERSION;
+    use metadata::{Delta, MetadataRecord};
+    use wire::internal::metadata_log::{
+        FeatureLevelRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord,
+    };
+
+    use super::*;
+
+    const DIR: Uuid = Uuid([7; 16]);
+    const KEY: PartitionKey = (Uuid([1; 16]), 0);
+
+    /// A broker with one replica, which the metadata does not have in its directory.
+    struct Broker(Intent);
+
+    impl BrokerState for Broker {
+        fn intent(&mut self) -> Intent {
+            self.0
+        }
+        fn is_withdrawn(&self) -> bool {
+            false
+        }
+        fn working_dirs(&self) -> Vec<Uuid> {
+            vec![DIR]
+        }
+        fn failed_dirs(&self) -> Vec<Uuid> {
+            Vec::new()
+        }
+        fn cordoned_dirs(&self) -> Vec<Uuid> {
+            Vec::new()
+        }
+        fn doubts(&mut self, _: &Image) -> Vec<PartitionKey> {
+            Vec::new()
+        }
+        fn misplaced(&self, _: &Image) -> Vec<(PartitionKey, Uuid)> {
+            vec![(KEY, DIR)]
+        }
+    }
+
+    fn image(feature_level: i16, log_dirs: Vec<Uuid>) -> Image {
+        let (topic_id, name) = (KEY.0, METADATA_VERSION.into());
+        let records: [MetadataRecord; 4] = [
+            FeatureLevelRecord { name, feature_level }.into(),
+            RegisterBrokerRecord {
+                broker_id: 1,
+                log_dirs,
+                ..RegisterBrokerRecord::default()
+            }
+            .into(),
+            TopicRecord {
+                name: "t".into(),
+                topic_id,
+            }
+            .into(),
+            PartitionRecord {
+                topic_id,
+                replicas: vec![1],
+                isr: vec![1],
+                leader: 1,
+                ..PartitionRecord::default()
+            }
+            .into(),
+        ];
+        let mut image = Image::default();
+        records
+            .iter()
+            .for_each(|record| image.apply(record, &mut Delta::default()).unwrap());
+        image
+    }
+
+    fn lifecycle() -> Lifecycle {
+        Lifecycle::new(BrokerId(1), BrokerEpoch(0), 2_000, 0)
+    }
+
+    #[test]
+    fn after_an_upgrade_to_kip_858_the_directories_are_registered_and_then_assigned() {
+        let broker = &mut Broker(Intent::Serve);
+        let old = image(DIRECTORY_ASSIGNMENT - 1, Vec::new());
+        assert!(matches!(
+            lifecycle().step(0, Outcome::Done, &old, broker),
+            Command::Heartbeat(_)
+        ));
+
+        let (mut raised, new) = (lifecycle(), image(DIRECTORY_ASSIGNMENT, Vec::new()));
+        let amend = Command::Amend {
+            log_dirs: vec![DIR],
+            doubtful: Vec::new(),
+        };
+        assert_eq!(raised.step(0, Outcome::Done, &new, broker), amend);
+        assert!(matches!(
+            raised.step(0, Outcome::Failed, &new, broker),
+            Command::Heartbeat(_)
+        ));
+
+        let registered = image(DIRECTORY_ASSIGNMENT, vec![DIR]);
+        assert_eq!(
+            lifecycle().step(0, Outcome::Done, &registered, broker),
+            Command::AssignDirs(vec![(KEY, DIR)])
+        );
+    }
+
+    #[test]
+    fn a_shutdown_without_a_controller_times_out() {
+        let (mut lifecycle, image) = (lifecycle(), image(DIRECTORY_ASSIGNMENT - 1, Vec::new()));
+        let mut step =
+            |now_ms| lifecycle.step(now_ms, Outcome::Failed, &image, &mut Broker(Intent::ShutDown));
+        for now_ms in [0, NO_CONTROLLER_TIMEOUT_MS] {
+            assert!(matches!(step(now_ms), Command::Heartbeat(it) if it.wish == BrokerWish::ShutDown));
+            assert_eq!(step(now_ms), Command::Sleep(RETRY_MS));
+        }
+        assert_eq!(step(NO_CONTROLLER_TIMEOUT_MS + 1), Command::Exit(Exit::TimedOut));
     }
 }

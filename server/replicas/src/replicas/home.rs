@@ -47,6 +47,8 @@ pub(super) enum Told {
     NotYet,
     /// It knows of no directories.
     Nothing,
+    /// The partition is older than KIP-858. The lifecycle reports its directory once `metadata.version` allows that.
+    Migrating,
     Dir(Uuid),
 }
 
@@ -167,8 +169,12 @@ impl HostedDir {
 impl Replicas {
     /// The metadata log has a replica in this directory, if in any.
     pub(super) fn note_place(&self, hosted: &HostedPartition, told: Option<Uuid>) {
-        let told = told.filter(|told| *told != DIRECTORY_MIGRATING);
-        self.change_place(hosted, |place| place.told = told.map_or(Told::Nothing, Told::Dir));
+        let told = match told {
+            None => Told::Nothing,
+            Some(DIRECTORY_MIGRATING) => Told::Migrating,
+            Some(dir) => Told::Dir(dir),
+        };
+        self.change_place(hosted, |place| place.told = told);
     }
 
     /// Has the controller told that a replica lies in a directory that it is about to move to; or where it does lie.
@@ -187,7 +193,7 @@ impl Replicas {
             return;
         }
         let dir = place.announced.unwrap_or_else(|| hosted.dir().id());
-        if !matches!(place.told, Told::Dir(told) if told != dir) {
+        if matches!(place.told, Told::NotYet | Told::Nothing) || place.told == Told::Dir(dir) {
             misplaced.remove(&hosted.key());
         } else if misplaced.insert(hosted.key(), dir) != Some(dir) {
             hosted.dir().tell_news();
