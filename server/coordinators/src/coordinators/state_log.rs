@@ -33,7 +33,7 @@ pub(super) trait StateLog: ShardLog + Send + Sync {
     /// Calls `then` when the fate of everything below `end` is known: at once on this thread, or on another.
     fn await_commit(&self, end: Offset, then: Box<dyn FnOnce(Fate) + Send>);
 
-    /// Everything below is committed.
+    /// Everything below is committed; zero once this broker no longer leads.
     fn high_watermark(&self) -> Offset;
 }
 
@@ -61,7 +61,7 @@ impl StateLog for PartitionLog {
     }
 
     fn high_watermark(&self) -> Offset {
-        self.0.high_watermark().unwrap_or(Offset::ZERO)
+        self.0.led_high_watermark().unwrap_or(Offset::ZERO)
     }
 }
 

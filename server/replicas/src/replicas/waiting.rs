@@ -35,12 +35,18 @@ impl ProduceToken {
 }
 
 impl HostedPartition {
+    /// The high watermark while this broker leads. A follower's may cover other records than those that it had as the leader
+    /// (KAFKA-20634).
+    pub fn led_high_watermark(&self) -> Option<Offset> {
+        self.with(|replica, _| replica.is_leader().then(|| replica.high_watermark()))?
+    }
+
     /// Calls `then` when everything below `end` is committed, or can no longer be under this leader. It must not block, and
     /// may run before this returns.
     pub fn when_committed(&self, end: Offset, then: impl FnOnce(ProduceOutcome) + Send + 'static) {
         let mut then = Some(then);
         let is_committed = self.with(|replica, _| {
-            let is_committed = replica.high_watermark() >= end;
+            let is_committed = replica.is_leader() && replica.high_watermark() >= end;
             if let Some(then) = then.take_if(|_| !is_committed && replica.is_leader()) {
                 replica.park_produce(end, ProduceToken::Internal(Box::new(then)));
             }
@@ -145,5 +151,8 @@ mod tests {
         fixture.lead(topic, 0, -1);
         assert_eq!(told(beyond), ProduceOutcome::NotLeader);
         assert_eq!(told(awaited(&partition, 2)), ProduceOutcome::NotLeader);
+        // By now other records may be at that offset.
+        assert_eq!(told(awaited(&partition, 1)), ProduceOutcome::NotLeader);
+        assert_eq!(partition.led_high_watermark(), None);
     }
 }
