@@ -54,7 +54,7 @@ pub fn truncate(
     let announced = replica.with(|replica, _| match truncation {
         _ if !replica.is_as_asked(asked) => Err(CutRefused::Overtaken),
         Truncation::To(offset) => replica.announce_cut(offset),
-        Truncation::RestartAt(_) => replica.announce_cut(replica.log().log_start_offset()),
+        Truncation::RestartAt(offset) => replica.announce_cut(replica.log().log_start_offset().min(offset)),
     });
     let announced = announced.ok_or(CutRefused::Offline)??;
     let journal = journal.filter(|_| !Plant::KeepInJournal.is_planted());

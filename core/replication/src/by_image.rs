@@ -60,7 +60,7 @@ impl<P, F: Clone> Replica<P, F> {
         match role {
             RoleByImage::Leads(leadership) => self.lead(leadership, woken),
             RoleByImage::Follows(following) => self.follow(*following, partition_epoch, woken),
-            RoleByImage::CatchesUp(following) => self.catch_up(*following, partition_epoch, woken),
+            RoleByImage::CatchesUp(following) => self.follow_as(*following, partition_epoch, false, woken),
             RoleByImage::Waits => self.resign(partition_epoch, woken),
         }
     }

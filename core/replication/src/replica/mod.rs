@@ -138,20 +138,25 @@ impl<P, F: Clone> Replica<P, F> {
 
     /// Follows from now on. In another epoch its log is compared anew, be the leader the same (KAFKA-7164).
     pub fn follow(&mut self, following: Following, partition_epoch: i32, woken: &mut Vec<Woken<P, F>>) {
+        self.follow_as(following, partition_epoch, true, woken);
+    }
+
+    /// `is_electable` is false for a replica that is neither in the ISR nor an eligible leader replica.
+    pub(crate) fn follow_as(
+        &mut self,
+        following: Following,
+        partition_epoch: i32,
+        is_electable: bool,
+        woken: &mut Vec<Woken<P, F>>,
+    ) {
         if self.takes_state(partition_epoch).is_none() {
             return;
         }
-        self.is_electable = true;
+        self.is_electable = is_electable;
         if self.following() != Some(following) {
             self.role = Role::Follower(following);
             self.break_waits(ProduceOutcome::NotLeader, woken);
         }
-    }
-
-    /// The same for a replica that is neither in the ISR nor an eligible leader replica.
-    pub fn catch_up(&mut self, following: Following, partition_epoch: i32, woken: &mut Vec<Woken<P, F>>) {
-        self.follow(following, partition_epoch, woken);
-        self.is_electable &= self.partition_epoch != partition_epoch;
     }
 
     /// Neither leads nor follows: there is no leader. Everybody who waits is told.
@@ -269,7 +274,7 @@ impl<P, F: Clone> Replica<P, F> {
     /// The watermark as it may be written down: a follower out of sync knows of committed records before it has them
     /// durably, and after a power cut its log would seem to have lost them (rule 106).
     pub fn high_watermark_to_note(&self) -> Offset {
-        self.high_watermark.min(self.counted_end())
+        self.log.before_cut(self.high_watermark.min(self.counted_end()))
     }
 
     /// The offset below which no transaction is open (rule 37).

@@ -154,7 +154,12 @@ impl Log {
 
     /// What the checkpoint of log starts may say.
     pub fn start_to_note(&self) -> Offset {
-        self.durability.before_cut(self.view.log_start_offset)
+        self.before_cut(self.view.log_start_offset)
+    }
+
+    /// An offset, or the announced truncation if that is lower. No checkpoint may say more.
+    pub fn before_cut(&self, offset: Offset) -> Offset {
+        self.durability.before_cut(offset)
     }
 
     /// The offset below which every transaction has ended, by markers below the high watermark (rule 37).

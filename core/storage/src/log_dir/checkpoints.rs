@@ -358,13 +358,7 @@ impl LogDir {
         {
             return Ok(None);
         }
-        let files = &self.checkpoint_files;
-        for file in [
-            &files.recovery_points,
-            &files.high_watermarks,
-            &files.log_starts,
-            &files.compacted,
-        ] {
+        for file in self.checkpoint_files.all() {
             file.lower(&*self.disk, &self.path, &cut.topic_partition, *cut.offset)?;
         }
         Ok(Some(CutTicket {

@@ -49,6 +49,9 @@ fn rule_106_a_watermark_above_what_is_durable_is_not_written_down() {
     );
     stage.sync(2);
     assert_eq!(stage.nodes[2].replica.high_watermark_to_note(), Offset(1));
+    // Nor one above a truncation that has lowered the checkpoint already.
+    let _announced = stage.nodes[2].replica.announce_cut(Offset(0)).unwrap();
+    assert_eq!(stage.nodes[2].replica.high_watermark_to_note(), Offset(0));
 }
 
 #[test]

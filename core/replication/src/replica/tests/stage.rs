@@ -98,7 +98,7 @@ impl Stage {
         };
         match in_sync.contains(&id) {
             true => replica.follow(following, epoch, &mut self.woken),
-            false => replica.catch_up(following, epoch, &mut self.woken),
+            false => replica.follow_as(following, epoch, false, &mut self.woken),
         }
     }
 
