@@ -220,7 +220,9 @@ impl DirOutages {
     /// Stops waiting for the replicas that another directory serves by now, for example after a reassignment away and back.
     /// They may be in the ISR for good. Call it before [`DirOutages::step`].
     pub fn release_served(&mut self, is_served: impl Fn(PartitionKey) -> bool) {
-        if let Phase::Failed(replicas) | Phase::Closed(replicas) = &mut self.phase {
+        if let Phase::Failed(replicas) | Phase::Closed(replicas) | Phase::Recovered(replicas) =
+            &mut self.phase
+        {
             replicas.retain(|key| !is_served(*key));
         }
     }
@@ -330,6 +332,16 @@ mod tests {
             outages.step(10, &image, &mut doubts),
             Command::Wait(5, Waiting::Probation(5))
         );
+
+        // Its stale log may be found only now.
+        let losses = outages.recovered(&image, failed, |_| Found::Log(Offset::ZERO));
+        assert_eq!(losses.unwrap().len(), 1);
+        assert_eq!(
+            outages.step(20, &image, &mut doubts),
+            Command::Wait(SOON_MS, Waiting::Doubts(1))
+        );
+        outages.release_served(|_| true);
+        assert_eq!(outages.step(20, &image, &mut doubts), Command::Serve);
     }
 
     #[test]
