@@ -118,6 +118,14 @@ pub(crate) fn check_features() -> Result<()> {
             .map(|line| line.trim_end_matches(" (*)").to_owned())
             .collect())
     };
+    let shipped = output(&mut cargo(
+        "tree --quiet --locked --prefix none --format {p}:{f} --edges normal --package gracchus-cli",
+    ))?;
+    let has_switches = |line: &str| line.starts_with("gracchus-planted ") && line.contains("switches");
+    ensure!(
+        !shipped.lines().any(has_switches),
+        "the binary must not enable the feature `switches` of gracchus-planted"
+    );
     let unified = dependencies(&format!("--package {FEATURES}"))?;
     let tested = dependencies("--workspace")?;
     let missing: Vec<&str> = tested.difference(&unified).map(String::as_str).collect();

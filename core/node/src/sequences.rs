@@ -47,11 +47,37 @@ impl Sequence {
     }
 }
 
-/// Whether a producer sends a batch again after this refusal.
-pub fn is_retriable(refused: &AppendRefused) -> bool {
-    match refused {
-        AppendRefused::Leader(_) | AppendRefused::NotEnoughReplicas { .. } => true,
-        AppendRefused::Log(error) => matches!(error, AppendError::Disk(_)),
+/// What a refused append means for its producer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// It sends the batch again, which has to be [noted](RefusedBatches::note).
+    Retriable,
+    /// What seems to be missing may be at a newer leader: it gets NOT_LEADER_OR_FOLLOWER instead of a fatal error.
+    Deposed,
+    /// The batch follows a refused one: it gets NOT_ENOUGH_REPLICAS, and retries both.
+    BehindRefused,
+    /// The error is final.
+    Final,
+}
+
+impl Refusal {
+    /// `explains_gap` is [`RefusedBatches::explains_gap`] for the expected sequence number.
+    pub fn of(
+        refused: &AppendRefused,
+        may_be_deposed: impl FnOnce() -> bool,
+        explains_gap: impl FnOnce(i32) -> bool,
+    ) -> Refusal {
+        match refused {
+            AppendRefused::Leader(_)
+            | AppendRefused::NotEnoughReplicas { .. }
+            | AppendRefused::Log(AppendError::Disk(_)) => Refusal::Retriable,
+            AppendRefused::Log(AppendError::OutOfOrderSequence { expected, .. }) => match may_be_deposed() {
+                true => Refusal::Deposed,
+                false if explains_gap(*expected) => Refusal::BehindRefused,
+                false => Refusal::Final,
+            },
+            AppendRefused::Log(_) => Refusal::Final,
+        }
     }
 }
 
@@ -66,8 +92,11 @@ impl RefusedBatches {
         self.0.is_empty()
     }
 
-    /// Remembers a refused batch. The caller skips one that [`RefusedBatches::earlier`] holds back.
-    pub fn note(&mut self, batch: Sequence, now_ms: i64) {
+    /// Remembers a refused batch, unless it [overtakes](RefusedBatches::overtakes) another.
+    pub fn note(&mut self, batch: Sequence, now_ms: i64, is_known: impl FnOnce() -> bool) {
+        if self.overtakes(batch, now_ms, is_known).is_some() {
+            return;
+        }
         if self.0.len() >= PRODUCERS_MAX {
             self.0.retain(|_, (_, at_ms)| now_ms - *at_ms < MEMORY_MS);
         }
@@ -76,14 +105,19 @@ impl RefusedBatches {
         }
     }
 
-    /// The base sequence of a refused batch that precedes this one. If the log does not know the producer, that one has to be
-    /// appended first.
-    pub fn earlier(&mut self, batch: Sequence, now_ms: i64) -> Option<i32> {
+    /// The base sequence of a refused batch that has to be appended before this one. `is_known` tells whether the log knows
+    /// the producer, and so checks its sequence numbers itself.
+    pub fn overtakes(
+        &mut self,
+        batch: Sequence,
+        now_ms: i64,
+        is_known: impl FnOnce() -> bool,
+    ) -> Option<i32> {
         while let Some(old) = self.0.first_entry().filter(|it| now_ms - it.get().1 >= MEMORY_MS) {
             old.remove();
         }
         self.preceding(batch, now_ms)
-            .filter(|_| !Plant::SkipFirstBatch.is_planted())
+            .filter(|_| !is_known() && !Plant::SkipFirstBatch.is_planted())
     }
 
     /// Whether a refused batch explains why the log expects `expected` instead of this batch.

@@ -1,4 +1,4 @@
-//! A node: starts its parts in order, and stops them in the opposite one.
+//! A node: starts its parts in order, and stops them in the opposite one. Kafka: `KafkaRaftServer` and `BrokerServer`.
 //!
 //! Start: listeners are opened first, so that a port in use costs nothing; then the directories are locked, and this node
 //! takes part in its quorum, for which the other nodes are served at once. What is committed says which logs a broker

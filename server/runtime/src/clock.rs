@@ -1,4 +1,4 @@
-//! The two clocks of a node. The cores take their readings as arguments.
+//! The two clocks of a node. The cores take their readings as arguments. Kafka: `Time`.
 
 use std::sync::LazyLock;
 use std::time::{Instant, SystemTime, UNIX_EPOCH};

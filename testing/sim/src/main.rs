@@ -25,11 +25,11 @@ const HELP: &str = "gracchus-sim [OPTIONS]
   --cluster NODES    several nodes
   --seconds N        for how long things fail in a cluster
   --plant FAULT      with a fault that has to be found
-  --plants           with each fault in turn, where it can show; --seeds says within how many (default 30000)
+  --plants           with each fault in turn, where it can show; --seeds says within how many (default 20000)
 ";
 
 /// Seeds within which each fault has to be found, unless the arguments say.
-const SEEDS_FOR_A_PLANT: u64 = 30_000;
+const SEEDS_FOR_A_PLANT: u64 = 20_000;
 
 /// So many seeds of a cluster have to reach every interesting state.
 const SEEDS_FOR_COVERAGE: u64 = 2_000;

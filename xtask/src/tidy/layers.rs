@@ -38,6 +38,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "metadata",
             "controller",
             "coordinator",
+            "share",
             "planted",
         ],
     ),

@@ -45,6 +45,7 @@ impl Heartbeats {
         let (id, sessions) = (node.config.node_id, &node.config.sessions);
         let mut lifecycle = Lifecycle::new(id, self.epoch, sessions.heartbeat_interval_ms, steady_ms());
         let mut outcome = Outcome::Done;
+        self.register_controller().await;
         let exit = loop {
             let command = lifecycle.step(steady_ms(), outcome, &node.metadata.image(), &mut self);
             if let Some(start_ms) = lifecycle.session_start_ms() {
@@ -56,7 +57,6 @@ impl Heartbeats {
                 Command::AssignDirs(places) => self.assign_dirs(&places).await,
                 Command::HandOver(heartbeat) => self.hand_over(heartbeat).await,
                 Command::Heartbeat(heartbeat) => {
-                    self.register_controller().await;
                     let sent = self.heartbeat(heartbeat).await;
                     logged(
                         &REFUSALS,
@@ -143,6 +143,7 @@ impl Heartbeats {
             changed = self.intents.changed() => if changed.is_err() { sleep(pause).await },
             () = self.node.replicas().news() => {}
         }
+        self.register_controller().await;
         Outcome::Done
     }
 

@@ -1,4 +1,4 @@
-//! From a frame to a handler and back: the one place, with `handlers/`, that knows API versions.
+//! From a frame to a handler and back: the one place, with `handlers/`, that knows API versions. Kafka: `KafkaApis.handle`.
 
 mod admit;
 mod answer_budget;

@@ -1,4 +1,5 @@
 //! One request's way: header, the API it is for, its body, the handler, the frame of the answer.
+//! Kafka: `KafkaRequestHandler`.
 //!
 //! Nothing here waits and nothing knows sockets: the connection drives the [`Outcome`].
 

@@ -1,4 +1,4 @@
-//! Forwards a client's request unchanged to the active controller, and relays the response.
+//! Forwards a client's request unchanged to the active controller, and relays the response. Kafka: `ForwardingManager`.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
 //! Connects the handlers to the layers below: to listeners, and to the requests that a node sends to itself.
+//! Kafka: `KafkaApis` and `ControllerApis`.
 
 mod forward;
 mod gate;

@@ -1,5 +1,5 @@
 //! This node as a client of its cluster: requests to the active controller and to brokers, forwarding, and topic
-//! auto-creation.
+//! auto-creation. Kafka: `NodeToControllerChannelManager`.
 
 mod ask;
 mod auto_create;

@@ -1,5 +1,5 @@
 //! This node's part in the quorum of its cluster: one thread that follows the metadata log, votes, and decides while it
-//! leads; what it says to the others, and how it starts.
+//! leads; what it says to the others, and how it starts. Kafka: `ControllerServer`.
 
 mod clock;
 mod early_users;

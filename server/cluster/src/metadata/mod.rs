@@ -1,5 +1,5 @@
 //! What this node knows of the cluster: the image of the metadata log, handed to whoever asks, who acts on it, and how this
-//! node presents itself.
+//! node presents itself. Kafka: `MetadataLoader` and `KRaftMetadataCache`.
 
 mod cache;
 mod change_log;

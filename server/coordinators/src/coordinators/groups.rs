@@ -1,4 +1,4 @@
-//! The groups that this broker coordinates.
+//! The groups that this broker coordinates. Kafka: `GroupCoordinatorService`.
 
 use std::sync::Arc;
 

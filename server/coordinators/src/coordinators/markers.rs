@@ -1,4 +1,5 @@
 //! Appends transaction markers to the partitions that this broker leads, for WriteTxnMarkers and for hanging transactions.
+//! Kafka: `KafkaApis.handleWriteTxnMarkersRequest`.
 
 use std::sync::Arc;
 

@@ -1,5 +1,6 @@
 //! Coordinators on this node's threads: the groups of every partition of `__consumer_offsets` that this broker leads,
 //! the transactions of every partition of `__transaction_state`, and the share partitions of `__share_group_state`.
+//! Kafka: `CoordinatorRuntime`.
 //!
 //! The state machines are those of the crate `coordinator`; here is what they may not know: locks, threads, the
 //! partition's log, other brokers.

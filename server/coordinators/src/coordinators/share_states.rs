@@ -1,4 +1,5 @@
 //! The share partitions whose state this broker keeps, and the thread that asks for that state wherever it is.
+//! Kafka: `ShareCoordinatorService`.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -8,10 +8,11 @@ use std::time::Duration;
 use broker_runtime::clock::steady_ms;
 use broker_runtime::log_limit::LogLimit;
 use broker_runtime::metrics::Metrics;
-use coordinator::{EpochStart, ShareKey, ShareState, StateChange};
+use coordinator::{EpochStart, ShareKey, ShareState};
 use model::ErrorCode;
+use node::share_state;
 use replication::{Isolation, OffsetQuery, OffsetsRefused};
-use share::{SharePartition, StateBatch, StoredState, Write};
+use share::{SharePartition, Write};
 use tokio::time::{sleep, timeout};
 use wire::messages::read_share_group_state::ReadShareGroupStateRequest;
 use wire::messages::write_share_group_state::WriteShareGroupStateRequest;
@@ -125,18 +126,8 @@ async fn read(
         state_epoch: state.state_epoch,
         group_log_end: state.group_log_end,
     };
-    if state.start_offset < 0 {
-        return Ok((None, origin));
-    }
-    let batch = |batch: &coordinator::StateBatch| StateBatch {
-        offsets: batch.first_offset..batch.last_offset.saturating_add(1),
-        state: StoredState::from_code(batch.delivery_state),
-        deliveries: batch.delivery_count,
-    };
-    let batches: Vec<StateBatch> = state.batches.iter().map(batch).collect();
-    let rules = all.settings(&share.group).rules;
     Ok((
-        Some(SharePartition::load(state.start_offset, &batches, &rules)),
+        share_state::load(&state, &all.settings(&share.group).rules),
         origin,
     ))
 }
@@ -253,19 +244,7 @@ async fn write(
     origin: Origin,
     write: Write,
 ) -> Result<(), Refusal> {
-    let batch = |batch: &StateBatch| coordinator::StateBatch {
-        first_offset: batch.offsets.start,
-        last_offset: batch.offsets.end - 1,
-        delivery_state: batch.state as i8,
-        delivery_count: batch.deliveries,
-    };
-    let change = StateChange {
-        state_epoch: origin.state_epoch,
-        leader_epoch: share.leader_epoch.0,
-        start_offset: write.start_offset,
-        delivery_complete_count: write.delivery_complete_count,
-        batches: write.batches.iter().map(batch).collect(),
-    };
+    let change = share_state::change(&write, origin.state_epoch, share.leader_epoch.0);
     let receiver =
         ask_one::<WriteShareGroupStateRequest>(&all.errands, key(share), (change, origin.group_log_end));
     let written = receiver.await.map_err(|_| Refusal::NOT_LEADER)?;

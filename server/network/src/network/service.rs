@@ -1,4 +1,4 @@
-//! What the network layer needs from the layer that handles requests.
+//! What the network layer needs from the layer that handles requests. Kafka: `RequestChannel`.
 
 use std::net::IpAddr;
 use std::sync::Arc;

@@ -1,4 +1,5 @@
 //! The types that the network layer and the handlers share: a request, its context, and its outcome.
+//! Kafka: `RequestContext`.
 
 mod context;
 mod listener;

@@ -22,7 +22,8 @@ use std::thread::JoinHandle;
 use broker_config::secured::Way;
 use broker_runtime::halt::Halt;
 use metadata::{Delta, Image, TopicFate};
-use model::{BrokerId, Uuid};
+use model::BrokerId;
+use node::PartitionKey;
 use parking_lot::Mutex;
 
 use crate::replicas::{HostedPartition, Replicas, configured_partitions, join_all, spawn_as};
@@ -31,9 +32,6 @@ use catching_up::CatchingUp;
 use inbox::{Change, Inbox};
 use leader::Leader;
 use thread::FetcherThread;
-
-/// A partition: its topic's id and its index.
-type PartitionKey = (Uuid, i32);
 
 /// The fetchers of this broker.
 pub struct Followers {

@@ -3,8 +3,10 @@
 
 use std::sync::Arc;
 
-use coordinator::{Admissions, Inquiry, ProducerIdentity, TransactionVersion};
-use model::{BrokerId, ErrorCode, LeaderEpoch, ProducerEpoch, ProducerId};
+use coordinator::{Admissions, ProducerIdentity, TransactionVersion};
+use model::{ErrorCode, ProducerEpoch, ProducerId};
+pub use node::verification::Verification;
+use node::verification::{self, Guard};
 use parking_lot::{Mutex, MutexGuard};
 use storage::ActiveProducer;
 
@@ -25,28 +27,19 @@ pub struct Asking {
 /// One question, which no other is mistaken for. It is forgotten with its request.
 pub struct Attempt {
     partition: Arc<HostedPartition>,
-    question: Inquiry,
-    /// Markers that another leader wrote meanwhile have not passed here.
-    leader: Option<(BrokerId, LeaderEpoch)>,
-    /// The epoch of the coordinator that wrote the producer's last marker here.
-    pub marked_in: Option<i32>,
+    /// What it knew when it began.
+    pub guard: Guard,
 }
 
 impl Drop for Attempt {
     fn drop(&mut self) {
-        self.partition.attempts.0.lock().admissions.forget(self.question);
+        self.partition
+            .attempts
+            .0
+            .lock()
+            .admissions
+            .forget(self.guard.inquiry);
     }
-}
-
-/// What speaks for records of a transaction.
-#[derive(Clone, Copy)]
-pub enum Verification<'a> {
-    /// Nobody was asked: the transaction has to be open here.
-    Unasked,
-    /// The coordinator said yes.
-    Confirmed(&'a Attempt),
-    /// The operator does without: `transaction.partition.verification.enable=false`.
-    Waived,
 }
 
 impl HostedPartition {
@@ -63,11 +56,6 @@ impl HostedPartition {
         is_open.unwrap_or_default()
     }
 
-    /// Only then does its log say how a transaction stands: a follower's may lack a marker, and get it at any time.
-    fn leads(&self) -> bool {
-        self.with(|replica, _| replica.is_leader()).unwrap_or_default()
-    }
-
     /// The newest epoch of a producer; `None` where it is new here.
     pub fn producer_epoch(&self, producer_id: ProducerId) -> Option<ProducerEpoch> {
         self.with(|replica, _| replica.log().producer_epoch(producer_id))?
@@ -75,18 +63,13 @@ impl HostedPartition {
 
     /// Whether the coordinator has to be asked before records of this producer's transaction are appended.
     pub fn must_ask(self: &Arc<Self>, producer: ProducerIdentity) -> Option<Attempt> {
-        if self.leads() && self.is_in_transaction(producer) {
-            return None;
-        }
-        let leader = self.leader();
-        let question = self.attempts.0.lock().admissions.inquire(producer);
-        // After that: a marker that is not seen here makes the answer void.
-        let marked_in = self.with(|replica, _| replica.log().coordinator_epoch(producer.id));
+        self.with(|replica, _| verification::is_needed(replica, producer))
+            .filter(|it| *it)?;
+        let admissions = &mut self.attempts.0.lock().admissions;
+        let guard = self.with(|replica, _| Guard::new(admissions, replica, producer))?;
         Some(Attempt {
             partition: self.clone(),
-            question,
-            leader,
-            marked_in: marked_in.flatten(),
+            guard,
         })
     }
 
@@ -95,31 +78,14 @@ impl HostedPartition {
     pub fn admit(
         &self,
         producer: ProducerIdentity,
-        verification: Verification<'_>,
+        verification: Verification,
     ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
-        // No coordinator gives this epoch out, and no marker could shut it out.
-        if producer.epoch.0 == i16::MAX {
-            return Err(ErrorCode::InvalidProducerEpoch);
-        }
         let asking = self.attempts.0.lock();
-        let counts = match verification {
-            Verification::Confirmed(attempt) if attempt.leader != self.leader() => {
-                return Err(ErrorCode::NotLeaderOrFollower);
-            }
-            Verification::Confirmed(attempt) => asking.admissions.counts(attempt.question),
-            Verification::Unasked => false,
-            Verification::Waived => true,
-        };
-        if counts || self.is_in_transaction(producer) {
-            return Ok(asking);
-        }
-        if !self.leads() {
-            return Err(ErrorCode::NotLeaderOrFollower);
-        }
-        Err(match self.producer_epoch(producer.id) > Some(producer.epoch) {
-            true => ErrorCode::InvalidProducerEpoch,
-            false => ErrorCode::InvalidTxnState,
-        })
+        let admitted =
+            self.with(|replica, _| verification::admit(&asking.admissions, replica, producer, verification));
+        admitted
+            .unwrap_or(Err(ErrorCode::NotLeaderOrFollower))
+            .map(|()| asking)
     }
 
     /// Lets a marker in while what is returned is held: from now on no earlier answer about its transaction counts.
@@ -162,7 +128,7 @@ mod tests {
     fn refusal(attempt: &Attempt) -> Option<ErrorCode> {
         attempt
             .partition
-            .admit(at(5), Verification::Confirmed(attempt))
+            .admit(at(5), Verification::Confirmed(attempt.guard))
             .err()
     }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use broker_runtime::clock::now_ms;
 use model::Offset;
+use node::checkpoints::{Checkpoint, Checkpointed};
 use replication::{Deleted, DeletionRefused, LeaderRefusal};
 
 use super::dir::HostedDir;
@@ -62,7 +63,7 @@ impl HostedPartition {
         let earlier = earlier.map(|(_, is_noted)| *is_noted);
         let mut noted = Ok(());
         if earlier.is_none() {
-            noted = dir.checkpoint_log_starts();
+            noted = dir.checkpoint(Checkpoint::LogStarts);
             so_far.0.push((Arc::clone(dir), noted.is_ok()));
         }
         // Also where that found no room: the next attempt finds what these leave.

@@ -248,7 +248,7 @@ impl HostedDir {
     }
 
     /// An offset of each partition that has one.
-    pub(super) fn offsets(&self, of: impl Fn(&HostedReplica) -> Option<Offset>) -> OffsetMap {
+    pub(super) fn offsets_by(&self, of: impl Fn(&HostedReplica) -> Option<Offset>) -> OffsetMap {
         let members = self.members();
         let offsets = members.iter().filter_map(|partition| {
             let offset = partition.with(|replica, _| of(replica)).flatten()?;

@@ -1,4 +1,5 @@
 //! A partition that follows: what its fetcher does with it. Who asks the leader, and how, is not known here.
+//! Kafka: `Partition.appendRecordsToFollowerOrFutureReplica`.
 
 use std::sync::Arc;
 
@@ -6,6 +7,7 @@ use broker_runtime::clock::now_ms;
 use broker_runtime::log_limit::LogLimit;
 use bytes::Bytes;
 use model::{BrokerId, ErrorCode, Offset, TopicPartition, Uuid, is_internal};
+use node::checkpoints::{Checkpoint, Checkpointed};
 use node::follower::{FollowerLog, Problem};
 use node::truncation::Truncation;
 use replication::{CutLoss, CutRefused, FollowRefused, FollowerPosition, Following, LeadersMarks};
@@ -83,7 +85,7 @@ impl Replicas {
     /// Writes down where logs begin, in the directories where one has moved. Waits for the disk.
     pub(crate) fn note_log_starts(&self) {
         for dir in self.dirs.working() {
-            if let Err(error) = dir.checkpoint_log_starts() {
+            if let Err(error) = dir.checkpoint(Checkpoint::LogStarts) {
                 dir.write_problem("write of the log start offset checkpoint", &error);
             }
         }

@@ -1,4 +1,5 @@
 //! The journal of a log directory: its lock, and the checkpointer thread. The rules are in `core/node/src/sync.rs`.
+//! Kafka has no counterpart.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};

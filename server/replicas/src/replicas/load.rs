@@ -16,15 +16,16 @@ use broker_config::{Durability, Layers, NodeConfig, TopicConfig};
 use broker_runtime::clock::now_ms;
 use broker_runtime::descriptors::Descriptors;
 use metadata::Image;
-use model::{BrokerId, CLUSTER_METADATA, Offset, TopicPartition, Uuid};
+use model::{BrokerId, TopicPartition, Uuid};
+use node::recovery::{Fate, Recovery, expected_replica, lacks_descriptors};
 use parking_lot::Mutex;
 use rustix::io::Errno;
 use storage::{
-    Checkpoints, FolderKind, JournalContent, JournalKey, Known, LastShutdown, Log, LogCheckpoint, LogPlace,
-    OpenError, PartitionFolder, PartitionMetadata, Replayed, Shutdown,
+    Checkpoints, FolderKind, JournalContent, JournalKey, LastShutdown, Log, OpenError, PartitionFolder,
+    Replayed, Shutdown,
 };
 
-use super::dir::{DirHealth, Holds, HostedDir, is_out_of_descriptors};
+use super::dir::{DirHealth, Holds, HostedDir};
 use super::partition::HostedPartition;
 use super::repairs::Repairs;
 use super::table::{Hosted, Topics};
@@ -280,13 +281,9 @@ impl DirLoad<'_> {
     /// Whatever is wrong with one folder, the others are served. `None` where it is no partition of this broker's.
     fn folder(&self, folder: &PartitionFolder) -> Option<Loaded> {
         let partition = &folder.topic_partition;
-        let expected = self
+        let key = self
             .expected(partition)
             .filter(|_| folder.kind == FolderKind::Live);
-        let key = expected.map(|topic_id| JournalKey {
-            topic_id,
-            topic_partition: partition.clone(),
-        });
         let hosted = match (self.try_folder(folder, key.as_ref()), &key) {
             (Ok(hosted), _) => hosted?,
             (Err(error), Some(_)) => self.offline(partition, self.last_shutdown.shutdown, &error),
@@ -316,52 +313,20 @@ impl DirLoad<'_> {
         folder: &PartitionFolder,
         key: Option<&JournalKey>,
     ) -> Result<Option<Hosted>, OpenError> {
-        let path = folder.path.display();
-        match folder.kind {
-            FolderKind::Live => {}
-            FolderKind::Deleted => return self.remove(folder),
-            // Seen to before.
-            FolderKind::Future => return Ok(None),
-            FolderKind::Stray => {
+        let (why, key) = match (self.recovery().fate(folder, key)?, key) {
+            (Fate::Open, Some(key)) => return Ok(Some(self.open(folder, key))),
+            (Fate::Unidentified(why), Some(key)) => (why, key),
+            (Fate::Remove, _) => return self.remove(folder),
+            (Fate::Unassigned, _) if self.has_moved_away(folder) => return self.give_up(folder),
+            (Fate::Unassigned | Fate::OtherTopic, _) => return self.set_aside(folder),
+            (Fate::Stray, _) => {
+                let path = folder.path.display();
                 tracing::warn!("ignoring stray partition directory {path}; delete it if it is not needed");
                 return Ok(None);
             }
-        }
-        // Its own host has opened it.
-        if &*folder.topic_partition.topic == CLUSTER_METADATA {
-            return Ok(None);
-        }
-        let Some(key) = key else {
-            return match self.has_moved_away(folder) {
-                true => self.give_up(folder),
-                false => self.set_aside(folder),
-            };
+            (Fate::Skip, _) | (_, None) => return Ok(None),
         };
-        let (disk, topic_id) = (&**self.dir.log_dir().disk(), key.topic_id);
-        let why = match PartitionMetadata::read(disk, &folder.path) {
-            Ok(Some(metadata)) if metadata.topic_id == topic_id => return Ok(Some(self.open(folder, key))),
-            Ok(Some(_)) => return self.set_aside(folder),
-            Ok(None) if self.dir.log_dir().is_broken_link(&folder.path) => {
-                return Err(OpenError::Content {
-                    path: path.to_string(),
-                    what: "the target of this symbolic link is missing; mount or restore it and restart"
-                        .to_owned(),
-                });
-            }
-            // A crash while it was made: nothing can have been appended yet (rule 17).
-            Ok(None) if !self.was_in_use(folder, key)? => return self.remove(folder),
-            Ok(None) if disk.is_link(&folder.path).unwrap_or(false) && !self.has_records(folder)? => {
-                return Err(OpenError::Content {
-                    path: path.to_string(),
-                    what: "the target of this symbolic link has no log; mount or restore it and restart"
-                        .to_owned(),
-                });
-            }
-            Ok(None) => format!("{path}/partition.metadata is missing"),
-            Err(error) if lacks_descriptors(&error) => return Err(error),
-            Err(error) => error.to_string(),
-        };
-        let partition = &folder.topic_partition;
+        let (partition, topic_id) = (&folder.topic_partition, key.topic_id);
         let log_dir = self.dir.log_dir();
         log_dir.leave_unopened(partition.clone(), self.last_shutdown.shutdown);
         self.tell(format!(
@@ -371,40 +336,19 @@ impl DirLoad<'_> {
         Ok(Some(Hosted::Offline))
     }
 
-    /// The id of the topic of that name when this broker has a replica of the partition by the metadata log (rule 105).
-    fn expected(&self, partition: &TopicPartition) -> Option<Uuid> {
-        let topic = self.image.topics.by_name(&partition.topic)?;
-        let known = topic.partition(partition.partition)?;
-        (is_replica(known, self.node.node_id) && !self.superseded.contains(partition)).then_some(topic.id)
+    fn expected(&self, partition: &TopicPartition) -> Option<JournalKey> {
+        expected_replica(self.image, self.node.node_id, partition, self.superseded)
     }
 
-    /// Whether anything was ever appended: the segments, the journal or a checkpoint say so. Each of them may have lost what
-    /// it had.
-    fn was_in_use(&self, folder: &PartitionFolder, key: &JournalKey) -> Result<bool, OpenError> {
-        let partition = &folder.topic_partition;
-        let checkpoints = [
-            &self.checkpoints.high_watermarks,
-            &self.checkpoints.recovery_points,
-            &self.checkpoints.log_start_offsets,
-        ];
-        let is_noted = checkpoints
-            .iter()
-            .any(|offsets| offset_of(offsets, partition) > Offset::ZERO);
-        Ok(is_noted || self.journal.keys().any(|held| held == key) || self.has_records(folder)?)
-    }
-
-    fn has_records(&self, folder: &PartitionFolder) -> Result<bool, OpenError> {
-        let disk = self.dir.log_dir().disk();
-        let held = || -> std::io::Result<bool> {
-            for entry in disk.list(&folder.path)? {
-                let is_segment = !entry.is_dir && entry.name.ends_with(".log");
-                if is_segment && disk.len(&folder.path.join(&entry.name))? > 0 {
-                    return Ok(true);
-                }
-            }
-            Ok(false)
-        };
-        held().map_err(OpenError::at(&folder.path))
+    fn recovery(&self) -> Recovery<'_> {
+        Recovery {
+            dir: self.dir.log_dir(),
+            checkpoints: &self.checkpoints,
+            journal: &self.journal,
+            shutdown: self.last_shutdown.shutdown,
+            whole_bytes: WHOLE_BYTES,
+            now_ms: self.now_ms,
+        }
     }
 
     fn remove(&self, folder: &PartitionFolder) -> Result<Option<Hosted>, OpenError> {
@@ -436,7 +380,7 @@ impl DirLoad<'_> {
             // One bad log does not keep the others from being served. It is half repaired, perhaps.
             Err(error) => return self.offline(partition, Shutdown::Unclean, &error),
         };
-        let high_watermark = offset_of(&self.checkpoints.high_watermarks, partition);
+        let high_watermark = self.recovery().high_watermark(partition);
         let end = log.log_end_offset();
         if end < high_watermark {
             // Rule 106: clients may have seen these records.
@@ -474,51 +418,19 @@ impl DirLoad<'_> {
                  individually"
             );
         }
-        let journal = self.journal.rows(key);
-        let disk = self.dir.log_dir().disk();
-        let place = LogPlace {
-            disk: disk.clone(),
-            dir: folder.path.clone(),
-            topic_partition: partition.clone(),
-        };
-        let checkpoint = LogCheckpoint {
-            recovery_point: offset_of(&self.checkpoints.recovery_points, partition),
-            log_start_offset: offset_of(&self.checkpoints.log_start_offsets, partition),
-            compacted_upto: offset_of(&self.checkpoints.compacted, partition),
-            shutdown: self.last_shutdown.shutdown,
-        };
-        let high_watermark = offset_of(&self.checkpoints.high_watermarks, partition);
-        let committed = match config.durability {
-            Durability::Fsync => high_watermark,
-            // Above, a power cut takes what was acknowledged: that is no damage.
-            Durability::PageCache => high_watermark.min(checkpoint.recovery_point),
-        };
-        let (mut log, report) = Log::open_known(
-            place,
-            checkpoint,
-            Arc::new(config.log.clone()),
-            Known {
-                journal: &journal,
-                committed,
-                whole_bytes: WHOLE_BYTES / self.checkpoints.recovery_points.len().max(1) as u64,
-            },
-            self.now_ms,
-        )?;
-        self.tell_of_repairs(folder, &report);
-        // Below the checkpointed high watermark the caller reports the loss. That checkpoint may be seconds old.
-        if report.damaged_at == Some(log.log_end_offset()) && log.log_end_offset() >= high_watermark {
-            let what = format!(
-                "{partition}: truncated to offset {} at a corrupt batch; acknowledged records may be lost on \
-                 this replica; check the disk",
-                log.log_end_offset()
-            );
-            self.tell_lacking(key.topic_id, partition.partition, what);
-        }
-        if let Some(unsynced) = log.dirty() {
-            unsynced.sync().map_err(OpenError::at(&folder.path))?;
-            log.mark_synced(&unsynced);
-        }
-        Ok(log)
+        let recovery = self.recovery();
+        recovery.open(folder, key, Arc::new(config.log.clone()), config.durability, |log, report| {
+            self.tell_of_repairs(folder, report);
+            // Below the checkpointed high watermark the caller reports the loss. That checkpoint may be seconds old.
+            let end = log.log_end_offset();
+            if report.damaged_at == Some(end) && end >= recovery.high_watermark(partition) {
+                let what = format!(
+                    "{partition}: truncated to offset {end} at a corrupt batch; acknowledged records may be lost \
+                     on this replica; check the disk"
+                );
+                self.tell_lacking(key.topic_id, partition.partition, what);
+            }
+        })
     }
 }
 
@@ -535,19 +447,12 @@ pub(super) fn unique() -> Uuid {
     Uuid(bytes)
 }
 
-fn offset_of(offsets: &storage::OffsetMap, partition: &TopicPartition) -> Offset {
-    offsets.get(partition).copied().unwrap_or(Offset::ZERO)
-}
-
-fn lacks_descriptors(error: &OpenError) -> bool {
-    matches!(error, OpenError::Disk { error, .. } if is_out_of_descriptors(error))
-}
-
 #[cfg(test)]
 mod tests {
     use std::path::PathBuf;
 
     use model::Offset;
+    use node::checkpoints::{Checkpoint, Checkpointed as _};
     use replication::Acks;
 
     use super::super::fixture::Fixture;
@@ -628,7 +533,7 @@ mod tests {
             append_value(&orders, Acks::Leader, value).unwrap();
             sync_now(std::slice::from_ref(&orders));
         }
-        orders.dir().checkpoint_high_watermarks().unwrap();
+        orders.dir().checkpoint(Checkpoint::HighWatermarks).unwrap();
         drop(orders);
         fixture.kill();
         let segment = folder.join("00000000000000000000.log");

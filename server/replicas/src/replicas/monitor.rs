@@ -1,4 +1,5 @@
 //! Starts the threads that watch the log directories of a running broker: scrubbers, the watchdog, and failure handlers.
+//! Kafka: `LogDirFailureChannel`.
 
 use std::sync::Arc;
 

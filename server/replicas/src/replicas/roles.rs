@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use broker_config::TopicConfig;
 use broker_runtime::clock::now_ms;
-use metadata::image::{ConfigKind, DIRECTORY_LOST, Partition, Topic};
-use metadata::{Delta, Image, TopicFate};
+use metadata::image::{DIRECTORY_LOST, Partition, Topic};
+use metadata::{Delta, Image};
 use model::{Offset, TopicPartition, Uuid};
+use node::affected;
+use node::checkpoints::{Checkpointed as _, finish_deletion};
 use node::directories::{assigned_dir, has_lost_dir, may_rebuild};
 use node::lifecycle::has_registration;
 use replication::RoleByImage;
@@ -46,22 +48,8 @@ impl Replicas {
             return;
         }
         self.throttles.apply(image, delta);
-        let deleted = delta
-            .topics
-            .iter()
-            .filter(|(_, change)| change.fate == TopicFate::Deleted);
-        self.delete_topics(deleted.map(|(id, _)| *id).collect());
-        let changed = delta
-            .topics
-            .iter()
-            .filter(|(_, change)| change.fate != TopicFate::Deleted);
-        let named = changed.filter_map(|(id, change)| Some((image.topics.by_id(*id)?, &change.partitions)));
-        let jobs = named.flat_map(|(topic, partitions)| {
-            partitions
-                .iter()
-                .filter_map(move |index| Some((topic, *index, topic.partition(*index)?)))
-        });
-        self.host(image, jobs.collect());
+        self.delete_topics(affected::deleted_topics(delta));
+        self.host(image, affected::changed_partitions(image, delta));
         self.apply_brokers(image, delta);
         self.apply_configs(image, delta);
     }
@@ -103,19 +91,10 @@ impl Replicas {
             return;
         }
         self.note_racks(image);
-        let node = self.config.node_id;
-        let others = || delta.brokers.iter().filter(|broker| **broker != node);
-        if others().next().is_none() {
-            return;
+        let led = affected::led_with_changed_followers(image, delta, self.config.node_id);
+        if !led.is_empty() {
+            self.host(image, led);
         }
-        let is_concerned = |partition: &Partition| {
-            partition.leader == Some(node) && others().any(|broker| partition.replicas.contains(broker))
-        };
-        let led = image
-            .topics
-            .partitions()
-            .filter(|(_, _, partition)| is_concerned(partition));
-        self.host(image, led.collect());
     }
 
     /// While a directory is out of use, a partition that is in none of the others may lie there. Where the metadata log
@@ -500,8 +479,7 @@ impl Replicas {
             }
         }
         for (dir, keys) in renamed {
-            let (left, named) = (dir.void_in_journal(&keys), dir.log_dir().sync_names());
-            if let Err(error) = left.and(named) {
+            if let Err(error) = finish_deletion(dir.log_dir(), || dir.void_in_journal(&keys)) {
                 dir.write_problem("deletion of partitions", &error);
             }
         }
@@ -533,12 +511,6 @@ impl Replicas {
     }
 
     fn apply_configs(self: &Arc<Self>, image: &Image, delta: &Delta) {
-        let node = self.config.node_id.0.to_string();
-        let of_broker = |name: &str| name.is_empty() || name == node;
-        let all = delta
-            .configs
-            .iter()
-            .any(|it| it.kind == ConfigKind::BROKER && of_broker(&it.name));
         let topics = self.topics();
         let configure = |name: &str| {
             let Some(topic) = topics.by_name(name) else { return };
@@ -559,14 +531,7 @@ impl Replicas {
                 self.host(image, all.filter(|(_, _, it)| it.leader.is_none()).collect());
             }
         };
-        if all {
-            image.topics.iter().for_each(|topic| configure(&topic.name));
-        } else {
-            let changed = delta
-                .configs
-                .iter()
-                .filter(|changed| changed.kind == ConfigKind::TOPIC);
-            changed.for_each(|changed| configure(&changed.name));
-        }
+        let names = affected::reconfigured_topics(image, delta, self.config.node_id);
+        names.into_iter().for_each(configure);
     }
 }

@@ -21,11 +21,11 @@ pub(super) struct Skipped {
 impl HostedPartition {
     /// A batch was refused with a retriable error.
     pub fn refused_for_now(&self, batch: Sequence) {
-        if self.overtakes(batch).is_none() {
-            let mut refused = self.skipped.refused.lock();
-            refused.note(batch, steady_ms());
-            self.skipped.has_any.store(true, Ordering::Release);
-        }
+        let mut refused = self.skipped.refused.lock();
+        refused.note(batch, steady_ms(), || {
+            self.producer_epoch(batch.producer_id).is_some()
+        });
+        self.skipped.has_any.store(true, Ordering::Release);
     }
 
     /// The base sequence of a refused batch that this one would overtake, because the log does not know its producer.
@@ -34,10 +34,11 @@ impl HostedPartition {
             return None;
         }
         let mut refused = self.skipped.refused.lock();
-        let earlier = refused.earlier(batch, steady_ms());
+        let earlier = refused.overtakes(batch, steady_ms(), || {
+            self.producer_epoch(batch.producer_id).is_some()
+        });
         self.skipped.has_any.store(!refused.is_empty(), Ordering::Release);
-        drop(refused);
-        earlier.filter(|_| self.producer_epoch(batch.producer_id).is_none())
+        earlier
     }
 
     /// See [`RefusedBatches::explains_gap`].

@@ -1,11 +1,12 @@
 //! The end: what waits is answered, then every log is closed, so that the next start has nothing to repair.
 
-use node::sync::FEW_LOGS;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use model::BrokerEpoch;
-use storage::{ClosingLog, Journal, Log};
+use node::checkpoints::{Checkpointed, finish_close};
+use node::sync::FEW_LOGS;
+use storage::{ClosingLog, Log};
 
 use super::dir::HostedDir;
 use super::threads::{in_parallel, join_all};
@@ -64,9 +65,7 @@ impl Replicas {
 }
 
 fn close_dir(dir: &HostedDir, threads: usize) -> std::io::Result<()> {
-    // While the logs are open: a watermark is never written above what is durable when the syncer has ended.
-    dir.checkpoint_high_watermarks()?;
-    dir.checkpoint_log_starts()?;
+    dir.begin_close()?;
     let members = dir.members();
     let ends = members.iter().filter_map(|partition| {
         let end = partition.with(|replica, _| replica.log().log_end_offset())?;
@@ -80,9 +79,7 @@ fn close_dir(dir: &HostedDir, threads: usize) -> std::io::Result<()> {
         closed = closed.and(close_logs(dir, some, threads));
     }
     closed?;
-    dir.log_dir().write_recovery_points(|| recovery_points)?;
-    // All that it has is durable in the segments.
-    Journal::remove(&**dir.log_dir().disk(), dir.log_dir().path())
+    finish_close(dir.log_dir(), recovery_points)
 }
 
 /// Closes some logs together. Until all of them are durable each holds its files.

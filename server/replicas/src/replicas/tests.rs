@@ -2,6 +2,7 @@
 
 use metadata::image::DIRECTORY_UNASSIGNED;
 use model::{ErrorCode, Offset, Uuid};
+use node::checkpoints::{Checkpoint, Checkpointed};
 use replication::{Acks, FetchRefused};
 use storage::{Origin, ReadError, SimDisk, SimFaults};
 use wire::records::batches;
@@ -676,7 +677,7 @@ fn committed_records_behind_a_damaged_one_are_cut_off_after_a_crash_and_kept_for
     for _ in 0..3 {
         commit(&orders, &vec![0; 800_000]);
     }
-    orders.dir().checkpoint_high_watermarks().unwrap();
+    orders.dir().checkpoint(Checkpoint::HighWatermarks).unwrap();
     drop(orders);
     fixture.kill();
     let folder = fixture.dir.path().join("data/orders-0");

@@ -9,16 +9,16 @@ use std::time::Duration;
 use broker_config::NodeConfig;
 use broker_runtime::clock::{now_ms, steady_ms};
 use broker_runtime::halt::Halt;
-use model::{Offset, TopicPartition};
+use model::TopicPartition;
+use node::checkpoints::{Checkpoint, Checkpointed};
 use parking_lot::Mutex;
-use storage::{ReadError, Shortage, StagedResumePoint};
+use storage::{LogDir, OffsetMap, ReadError, Shortage, StagedResumePoint};
 
 use super::Replicas;
 use super::cleaner::CleanerMark;
 use super::dir::HostedDir;
 use super::partition::HostedPartition;
 use super::threads::{Stop, spawn};
-use super::waiting::HostedReplica;
 
 /// How often a thread looks at the clock.
 const TICK: Duration = Duration::from_secs(1);
@@ -159,12 +159,26 @@ impl Replicas {
     }
 }
 
+impl Checkpointed for HostedDir {
+    fn dir(&self) -> &LogDir {
+        self.log_dir()
+    }
+
+    fn offsets(&self, checkpoint: Checkpoint) -> OffsetMap {
+        self.offsets_by(|replica| checkpoint.offset_of(replica))
+    }
+
+    fn hosts(&self, partition: &TopicPartition) -> bool {
+        self.member(partition).is_some()
+    }
+}
+
 impl HostedDir {
     fn run_task(&self, task: Task, now_ms: i64) {
         let written = match task {
-            Task::HighWatermarks => self.checkpoint_high_watermarks(),
+            Task::HighWatermarks => self.checkpoint(Checkpoint::HighWatermarks),
             Task::RecoveryPoints => self.checkpoint_recovery_points(),
-            Task::LogStarts => self.checkpoint_log_starts(),
+            Task::LogStarts => self.checkpoint(Checkpoint::LogStarts),
             Task::Retention => self.delete_old_segments(now_ms),
             Task::ProducerExpiry => {
                 self.members()
@@ -178,12 +192,6 @@ impl HostedDir {
         }
     }
 
-    /// Writes the watermarks down, if one moved.
-    pub(super) fn checkpoint_high_watermarks(&self) -> std::io::Result<()> {
-        let watermarks = || self.offsets(|replica| Some(replica.high_watermark_to_note()));
-        self.log_dir().write_high_watermarks(watermarks)
-    }
-
     /// Writes down up to where everything is durable. In page-cache durability that moves only when something is
     /// synced: everything is, here, so that the next start has little to read. Resume points are written by that sync, and
     /// put in place the next time, behind recovery points that cover them.
@@ -194,7 +202,7 @@ impl HostedDir {
             .filter_map(|it| it.with(|replica, _| replica.staged_resume_point())?)
             .collect();
         let written = self
-            .write_recovery_points()
+            .checkpoint(Checkpoint::RecoveryPoints)
             .and_then(|()| staged.into_iter().try_for_each(StagedResumePoint::put_in_place));
         members.retain(|it| {
             let is_dirty = it.with(|replica, _| {
@@ -211,38 +219,10 @@ impl HostedDir {
     /// recovered up to there the next time.
     pub(super) fn note_recovered(&self) {
         if !self.is_failed()
-            && let Err(error) = self.write_recovery_points()
+            && let Err(error) = self.checkpoint(Checkpoint::RecoveryPoints)
         {
             self.upkeep_failed(&error);
         }
-    }
-
-    pub(super) fn write_recovery_points(&self) -> std::io::Result<()> {
-        let flushed = || self.offsets(|replica| Some(replica.log().flushed_offset()));
-        self.log_dir().write_recovery_points(flushed)
-    }
-
-    /// Writes down where logs start that start inside their first segment.
-    pub(super) fn checkpoint_log_starts(&self) -> std::io::Result<()> {
-        let start_of = |replica: &HostedReplica| {
-            let start = replica.log().start_to_note();
-            (start > Offset::ZERO).then_some(start)
-        };
-        self.log_dir().write_log_start_offsets(|| self.offsets(start_of))
-    }
-
-    /// Before a partition is made: checkpoints go by names, and may still have this one from a partition that is gone.
-    /// Believed of the new one, they would cost it its records after a crash. One write leaves out all that are gone.
-    pub(super) fn forget_offsets(&self, partition: &TopicPartition) -> std::io::Result<()> {
-        self.log_dir().forget_arrival(partition);
-        if !self.log_dir().is_in_checkpoints(partition) {
-            return Ok(());
-        }
-        self.checkpoint_high_watermarks()?;
-        self.write_recovery_points()?;
-        self.checkpoint_log_starts()?;
-        self.log_dir()
-            .forget_compacted(|other| self.member(other).is_some())
     }
 
     pub(super) fn delete_old_segments(&self, now_ms: i64) -> std::io::Result<()> {

@@ -3,6 +3,8 @@
 use std::fmt::{self, Display, Write as _};
 use std::sync::atomic::{AtomicU64, Ordering};
 
+use model::write_json_string;
+
 /// How the page is announced.
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -166,7 +168,7 @@ impl Family<'_> {
                 text.push(',');
             }
             write!(text, "{{\"name\":\"{}\",\"description\":", self.name)?;
-            quote_json(text, &self.help)?;
+            write_json_string(text, &self.help)?;
             text.push_str(match self.kind {
                 Kind::Counter => {
                     ",\"sum\":{\"aggregationTemporality\":2,\"isMonotonic\":true,\"dataPoints\":["
@@ -192,7 +194,7 @@ impl Family<'_> {
 /// An attribute of OTLP.
 pub fn attribute(text: &mut String, key: &str, value: &str) -> fmt::Result {
     write!(text, "{{\"key\":\"{key}\",\"value\":{{\"stringValue\":")?;
-    quote_json(text, value)?;
+    write_json_string(text, value)?;
     text.push_str("}}");
     Ok(())
 }
@@ -209,20 +211,6 @@ fn quote_label(text: &mut String, value: &str) {
         }
     }
     text.push('"');
-}
-
-fn quote_json(text: &mut String, value: &str) -> fmt::Result {
-    text.push('"');
-    for letter in value.chars() {
-        match letter {
-            '\\' | '"' => text.extend(['\\', letter]),
-            '\n' => text.push_str("\\n"),
-            letter if letter < ' ' => write!(text, "\\u{:04x}", u32::from(letter))?,
-            letter => text.push(letter),
-        }
-    }
-    text.push('"');
-    Ok(())
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use controller::{
 };
 use coordinator::{
     AddPartitions, CommitOffsets, ConsumerHeartbeat, EndTransaction, Ending, GroupError, Heartbeat,
-    InitProducer, Inquiry, JoinGroup, LeaveGroup, PartitionId, ProducerIdentity, ShareAnswer, ShareHeartbeat,
+    InitProducer, JoinGroup, LeaveGroup, PartitionId, ProducerIdentity, ShareAnswer, ShareHeartbeat,
     ShareKey, StateRequest, StreamsHeartbeat, SyncGroup, TransactionAnswer, TransactionPartition,
     TransactionVersion,
 };
@@ -121,8 +121,7 @@ pub(crate) enum Written {
 #[derive(Clone, Debug)]
 pub(crate) struct Enlisting {
     pub(crate) ticket: Ticket,
-    pub(crate) inquiry: Inquiry,
-    pub(crate) led_in: LeaderEpoch,
+    pub(crate) guard: node::verification::Guard,
     pub(crate) asked: Transactional,
 }
 

@@ -337,15 +337,7 @@ impl Append {
                         }
                         appended(data.index, &accepted)
                     }
-                    // What seems to be missing may be at a leader that this one has not heard of; and clients take that
-                    // error for fatal.
-                    Err(AppendRefused::Log(AppendError::OutOfOrderSequence { .. }))
-                        if self.guide.metadata.may_be_deposed(steady_ms())
-                            || self.guide.metadata.is_overtaken() =>
-                    {
-                        failed(data.index, ErrorCode::NotLeaderOrFollower)
-                    }
-                    Err(refused) => refuse(partition, data.index, sequence, &refused),
+                    Err(refused) => refuse(&self.guide, partition, data.index, sequence, &refused),
                 }
             }
             Err(refusal) => answer::refused(data.index, refusal),

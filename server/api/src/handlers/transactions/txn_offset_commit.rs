@@ -89,7 +89,15 @@ async fn carry_out(
     let attempt = is_verified.then(|| hosted.must_ask(producer)).flatten();
     if let Some(attempt) = &attempt {
         let id = request.transactional_id.clone();
-        let codes = enlist(node, id, producer, &[partition], enlisted, attempt.marked_in).await;
+        let codes = enlist(
+            node,
+            id,
+            producer,
+            &[partition],
+            enlisted,
+            attempt.guard.marked_in,
+        )
+        .await;
         match codes.first() {
             Some(ErrorCode::None) => {}
             Some(ErrorCode::ProducerFenced) => return Err(ErrorCode::InvalidProducerEpoch),
@@ -101,7 +109,7 @@ async fn carry_out(
         }
     }
     let verification = match &attempt {
-        Some(attempt) => Verification::Confirmed(attempt),
+        Some(attempt) => Verification::Confirmed(attempt.guard),
         None if is_verified => Verification::Unasked,
         None => Verification::Waived,
     };

@@ -1,5 +1,6 @@
 //! One attempt to bring a log directory back: it is opened, or formatted where it is a new disk; its logs are recovered as
 //! by a start; the controller hears of those that have less than they had; then it takes the place of the old one.
+//! Kafka has no counterpart.
 //!
 //! A process that ends in between finds a directory that was not left in order, with a note of what it lacks.
 
@@ -11,6 +12,7 @@ use broker_config::storage_dirs::{OpenedDir, is_formatted, open_again, open_dir,
 use broker_runtime::descriptors::Descriptors;
 use metadata::Image;
 use model::{Offset, TopicPartition};
+use node::checkpoints::{Checkpoint, Checkpointed};
 use node::directories::Found;
 use node::partition_in;
 use scopeguard::{ScopeGuard, guard};
@@ -202,7 +204,7 @@ impl Keeper {
         if !doubtful.is_empty() {
             dir.log_dir().note_lacking(&doubtful).map_err(words)?;
         }
-        dir.write_recovery_points().map_err(words)?;
+        dir.checkpoint(Checkpoint::RecoveryPoints).map_err(words)?;
         Ok((topics, doubtful))
     }
 

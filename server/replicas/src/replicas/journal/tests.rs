@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use model::{Offset, Uuid};
+use node::checkpoints::{Checkpoint, Checkpointed};
 use replication::Acks;
 use storage::{Disk, RealDisk, SimDisk, SimFaults};
 
@@ -227,7 +228,7 @@ fn a_journal_without_its_first_page_brings_everything_back_and_is_told() {
 fn what_was_committed_and_is_not_there_keeps_the_journal() {
     let mut node = Journaling::new();
     node.append_to_all();
-    node.dir().checkpoint_high_watermarks().unwrap();
+    node.dir().checkpoint(Checkpoint::HighWatermarks).unwrap();
     node.fixture.kill();
     (0..6).for_each(|it| std::fs::write(node.segment(it), b"").unwrap());
     let data = node.fixture.dir.path().join("data");
@@ -312,7 +313,7 @@ fn a_partition_that_lost_its_id_is_not_made_anew_while_a_journal_or_a_checkpoint
     for is_in_journal in [true, false] {
         let mut node = Journaling::new();
         node.append_to_all();
-        node.dir().checkpoint_high_watermarks().unwrap();
+        node.dir().checkpoint(Checkpoint::HighWatermarks).unwrap();
         node.fixture.kill();
         let data = node.fixture.dir.path().join("data");
         (0..6).for_each(|it| std::fs::write(node.segment(it), b"").unwrap());

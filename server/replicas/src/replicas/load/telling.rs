@@ -35,7 +35,7 @@ impl DirLoad<'_> {
     pub(super) fn tell_of_lost(&self, found: &BTreeSet<TopicPartition>) {
         for (partition, committed) in &self.checkpoints.high_watermarks {
             let is_lost = *committed > Offset::ZERO && !found.contains(partition);
-            if is_lost && let Some(topic_id) = self.expected(partition) {
+            if is_lost && let Some(JournalKey { topic_id, .. }) = self.expected(partition) {
                 let dir = self.dir.log_dir().path().display();
                 let what = format!(
                     "{partition}: committed records are lost: its directory is missing from {dir}, and its \
@@ -65,7 +65,11 @@ impl DirLoad<'_> {
             topic_partition,
         } in self.journal.keys()
         {
-            if !found.contains(topic_partition) && self.expected(topic_partition) == Some(*topic_id) {
+            if !found.contains(topic_partition)
+                && self
+                    .expected(topic_partition)
+                    .is_some_and(|it| it.topic_id == *topic_id)
+            {
                 let what = format!(
                     "{topic_partition}: records are lost: the journal has records for it, but its directory \
                      is missing from {dir}"

@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 
 use broker_runtime::metrics::Metrics;
+use node::checkpoints::Checkpointed as _;
 use storage::{LogCopy, MoveError, Shortage};
 
 use super::super::Replicas;

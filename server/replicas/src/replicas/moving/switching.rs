@@ -7,7 +7,8 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use broker_runtime::metrics::Metrics;
-use model::Offset;
+use node::checkpoints;
+use node::checkpoints::Checkpointed as _;
 use storage::{Arrival, MoveError, Switch};
 
 use super::super::Replicas;
@@ -138,12 +139,7 @@ fn note_arrival(
 ) -> Result<(), MoveError> {
     let name = partition.topic_partition();
     let compacted_upto = partition.dir().log_dir().compacted_upto(name);
-    let now = partition.with(|replica, _| Arrival {
-        recovery_point: replica.log().flushed_offset(),
-        log_start_offset: replica.log().log_start_offset(),
-        high_watermark: replica.high_watermark_to_note(),
-        compacted_upto: compacted_upto.unwrap_or(Offset::ZERO),
-    });
+    let now = partition.with(|replica, _| checkpoints::arrival(replica, compacted_upto));
     let now = now.ok_or_else(went_offline)?;
     let before = work.noted.unwrap_or(now);
     let arrival = Arrival {

@@ -5,19 +5,18 @@ use bytes::Bytes;
 use metadata::image::LeaderRecovery;
 use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
 use node::PartitionKey;
-use node::sequences::{Sequence, is_retriable};
+use node::sequences::{Refusal, Sequence};
 use planted::Plant;
 use replication::{
-    Acks, AppendRefused, AskAgain, Fetch, FetchRefused, FollowerFetch, InSyncProposal, Isolation,
-    ProduceOutcome, ProposalAnswer, Replica, Source, ToldEnd,
+    Acks, AskAgain, Fetch, FetchRefused, FollowerFetch, InSyncProposal, Isolation, ProduceOutcome,
+    ProposalAnswer, Replica, Source, ToldEnd,
 };
-use storage::{AbortedTransaction, AppendError, FirstBatch, Origin};
+use storage::{AbortedTransaction, FirstBatch, Origin};
 use wire::messages::fetch::{
     FetchPartition, FetchRequest, FetchResponse, FetchableTopicResponse, PartitionData,
 };
 use wire::records::BatchHeader;
 
-use super::logs::Hosted;
 use super::{ANY_PROCESS, Alarm, Answer, Flight, Make, Moment, Node, Order, Question, Ticket};
 use crate::records::log_time;
 use crate::violation::{Halt, halt};
@@ -26,20 +25,6 @@ use crate::violation::{Halt, halt};
 const RETRY_MS: i64 = 500;
 /// The size of a consumer's fetch.
 const READ_BYTES: usize = 4_096;
-
-impl Hosted {
-    /// The base sequence of a refused batch that this one would overtake.
-    fn overtaken(&mut self, batch: Sequence, now_ms: i64) -> Option<i32> {
-        let earlier = self.refused.earlier(batch, now_ms);
-        earlier.filter(|_| self.replica.log().producer_epoch(batch.producer_id).is_none())
-    }
-
-    fn note_refused(&mut self, batch: Sequence, now_ms: i64) {
-        if self.overtaken(batch, now_ms).is_none() {
-            self.refused.note(batch, now_ms);
-        }
-    }
-}
 
 impl Node {
     pub(super) fn produce(
@@ -59,12 +44,14 @@ impl Node {
             self.may_be_fenced(now_ms) || self.to_load.iter().any(|it| !it.delta.topics.is_empty());
         let (unhosted, orders) = (&mut self.unhosted_batches, &mut self.orders);
         let result = self.logs.with(key, |hosted, woken| {
+            let is_known =
+                sequence.is_some_and(|it| hosted.replica.log().producer_epoch(it.producer_id).is_some());
             let earlier = sequence.and_then(|it| unhosted.take(hash, it.producer_id, now_ms));
             earlier
                 .into_iter()
                 .flatten()
-                .for_each(|batch| hosted.note_refused(batch, now_ms));
-            if sequence.is_some_and(|batch| hosted.overtaken(batch, now_ms).is_some()) {
+                .for_each(|batch| hosted.refused.note(batch, now_ms, || is_known));
+            if sequence.is_some_and(|batch| hosted.refused.overtakes(batch, now_ms, || is_known).is_some()) {
                 orders.push(Order::Happened(Moment::BatchHeldBack));
                 return Err(ErrorCode::NotEnoughReplicas);
             }
@@ -81,19 +68,16 @@ impl Node {
                 }
                 Err(refused) => refused,
             };
-            sequence
-                .filter(|_| is_retriable(&refused))
-                .inspect(|batch| hosted.note_refused(*batch, now_ms));
-            Err(match (&refused, sequence) {
-                (AppendRefused::Log(AppendError::OutOfOrderSequence { .. }), _) if may_be_deposed => {
-                    ErrorCode::NotLeaderOrFollower
+            let explains_gap =
+                |expected| sequence.is_some_and(|it| hosted.refused.explains_gap(it, expected, now_ms));
+            Err(match Refusal::of(&refused, || may_be_deposed, explains_gap) {
+                Refusal::Retriable => {
+                    sequence.inspect(|batch| hosted.refused.note(*batch, now_ms, || is_known));
+                    refused.code()
                 }
-                (AppendRefused::Log(AppendError::OutOfOrderSequence { expected, .. }), Some(batch))
-                    if hosted.refused.explains_gap(batch, *expected, now_ms) =>
-                {
-                    ErrorCode::NotEnoughReplicas
-                }
-                _ => refused.code(),
+                Refusal::Deposed => ErrorCode::NotLeaderOrFollower,
+                Refusal::BehindRefused => ErrorCode::NotEnoughReplicas,
+                Refusal::Final => refused.code(),
             })
         });
         match result {

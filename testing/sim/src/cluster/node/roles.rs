@@ -1,10 +1,10 @@
 //! Applies committed metadata to the replicas of a simulated broker, one change at a time.
 
 use metadata::image::{Partition, Topic};
-use metadata::{Delta, Image, TopicFate};
+use metadata::{Delta, Image};
 use model::TopicPartition;
-use node::PartitionKey;
 use node::truncation::Truncation;
+use node::{PartitionKey, affected};
 use planted::Plant;
 use quorum_controller::Committed;
 use replication::RoleByImage;
@@ -29,21 +29,19 @@ impl Node {
     }
 
     pub(super) fn act_on(&mut self, image: &Image, delta: &Delta, now_ms: i64) -> Result<(), Halt> {
-        // Deletions come first: a new topic may have the same name.
-        for (id, _) in delta
-            .topics
-            .iter()
-            .filter(|(_, change)| change.fate == TopicFate::Deleted)
-        {
-            self.delete(|(topic_id, _)| topic_id == *id, now_ms)?;
+        for id in affected::deleted_topics(delta) {
+            self.delete(|(topic_id, _)| topic_id == id, now_ms)?;
         }
-        // Roles also depend on the brokers and the configurations.
-        let concerns_all = !delta.brokers.is_empty() || !delta.configs.is_empty();
-        for (topic, index, partition) in image.topics.partitions() {
-            let change = delta.topics.get(&topic.id);
-            if !concerns_all && !change.is_some_and(|change| change.partitions.contains(&index)) {
-                continue;
-            }
+        let mut all = affected::changed_partitions(image, delta);
+        all.extend(affected::led_with_changed_followers(image, delta, self.id));
+        let names = affected::reconfigured_topics(image, delta, self.id);
+        all.extend(
+            image
+                .topics
+                .partitions()
+                .filter(|(topic, ..)| names.contains(&&*topic.name)),
+        );
+        for (topic, index, partition) in all {
             if partition.replicas.contains(&self.id) {
                 self.logs.host(image, topic, index, partition, now_ms)?;
                 self.take_role(image, (topic, index, partition), now_ms);

@@ -61,7 +61,11 @@ pub(super) struct Ambush {
 impl Ambush {
     /// The moment after which alone a planted bug can show.
     pub(super) fn aim_for(plant: Plant) -> Option<Moment> {
-        (plant == Plant::KeepEpochs).then_some(Moment::Truncated)
+        match plant {
+            Plant::KeepEpochs => Some(Moment::Truncated),
+            Plant::ServeUnrecovered => Some(Moment::Led),
+            _ => None,
+        }
     }
 
     /// In half of the seeds there is one: for this moment, or else for any.

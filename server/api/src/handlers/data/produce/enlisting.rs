@@ -39,12 +39,12 @@ impl Answers {
         version < JOINING_VERSION && !node.running.verifies_transactions()
     }
 
-    pub(super) fn of(&self, place: usize) -> Result<Verification<'_>, ErrorCode> {
+    pub(super) fn of(&self, place: usize) -> Result<Verification, ErrorCode> {
         let Answers::Given(answers) = self else {
             return Ok(Verification::Waived);
         };
         match answers.get(&place) {
-            Some(Ok(attempt)) => Ok(Verification::Confirmed(attempt)),
+            Some(Ok(attempt)) => Ok(Verification::Confirmed(attempt.guard)),
             Some(Err(code)) => Err(*code),
             None => Ok(Verification::Unasked),
         }
@@ -134,7 +134,7 @@ impl Questions {
             true => Enlisted::Now,
             false => Enlisted::Before,
         };
-        let marked_in = self.places.iter().filter_map(|(_, it)| it.marked_in).max();
+        let marked_in = self.places.iter().filter_map(|(_, it)| it.guard.marked_in).max();
         let codes = enlist(
             node,
             self.id,

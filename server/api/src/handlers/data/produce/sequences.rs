@@ -2,11 +2,11 @@
 //! were in flight behind it get a retriable error too.
 
 use broker_replicas::{HostedPartition, Sequence};
+use broker_runtime::clock::steady_ms;
 use model::ErrorCode;
 use model::acl::Operation;
-use node::sequences::is_retriable;
+use node::sequences::Refusal;
 use replication::AppendRefused;
-use storage::AppendError;
 use wire::Str;
 use wire::messages::produce::{PartitionProduceData, PartitionProduceResponse, ProduceRequest};
 use wire::records::BatchHeader;
@@ -17,21 +17,25 @@ use crate::handlers::data::guide::{Guide, Named};
 
 /// A refusal; one for the moment also of batches that come behind another that was refused for the moment.
 pub(super) fn refuse(
+    guide: &Guide,
     partition: &HostedPartition,
     index: i32,
     batch: Option<Sequence>,
     refused: &AppendRefused,
 ) -> PartitionProduceResponse {
-    if is_retriable(refused) {
-        note_refused(partition, batch);
-    } else if let AppendRefused::Log(AppendError::OutOfOrderSequence { expected, .. }) = refused
-        && batch.is_some_and(|batch| partition.follows_refused(batch, *expected))
-    {
-        let message = "an earlier batch from this producer was rejected; retry both batches";
-        return PartitionProduceResponse {
-            error_message: Some(Str::from_static(message)),
-            ..failed(index, ErrorCode::NotEnoughReplicas)
-        };
+    let may_be_deposed = || guide.metadata.may_be_deposed(steady_ms()) || guide.metadata.is_overtaken();
+    let explains_gap = |expected| batch.is_some_and(|batch| partition.follows_refused(batch, expected));
+    match Refusal::of(refused, may_be_deposed, explains_gap) {
+        Refusal::Retriable => note_refused(partition, batch),
+        Refusal::Deposed => return failed(index, ErrorCode::NotLeaderOrFollower),
+        Refusal::BehindRefused => {
+            let message = "an earlier batch from this producer was rejected; retry both batches";
+            return PartitionProduceResponse {
+                error_message: Some(Str::from_static(message)),
+                ..failed(index, ErrorCode::NotEnoughReplicas)
+            };
+        }
+        Refusal::Final => {}
     }
     not_appended(index, refused)
 }

@@ -3,19 +3,17 @@
 
 use std::sync::Arc;
 
-use coordinator::{Catalog, ShareConfig, ShareKey, ShareState, ShareStateError, StateChange, StateRequest};
+use coordinator::{Catalog, ShareConfig, ShareKey, ShareStateError, StateRequest};
 use model::{LeaderEpoch, Offset, SHARE_GROUP_STATE};
+use node::share_state::{change, load};
+use planted::Plant;
 use replication::{Fetch, Isolation, Replica, Source};
-use share::{
-    Acknowledgement, AcquireMode, Acquired, Ask, Content, Outline, Rules, SharePartition, StateBatch,
-    StoredState, Write, WriteId,
-};
+use share::{Acknowledgement, AcquireMode, Acquired, Ask, Content, Outline, Rules, SharePartition, WriteId};
 use storage::{FirstBatch, JournalKey};
 
 use super::super::{Answer, Flight, Moment, Node, Order, Question, Ticket};
 use super::{PAUSE_MS, Token, WRITE_TIMEOUT_MS};
 use crate::cluster::clients::GROUP;
-use planted::Plant;
 
 /// No record is given up for having been delivered too often: each has to be acknowledged in the end.
 const RULES: Rules = Rules {
@@ -206,7 +204,12 @@ impl Node {
         match (&mut shared.loaded, &state) {
             (Some((partition, _)), Ok(_)) => partition.written(),
             (Some((partition, _)), Err(_)) => partition.write_failed(),
-            (None, Ok(state)) => shared.loaded = Some((load(state), state.state_epoch)),
+            (None, Ok(state)) => {
+                shared.loaded = Some((
+                    load(state, &RULES).unwrap_or_else(|| SharePartition::beginning_at(0)),
+                    state.state_epoch,
+                ))
+            }
             (None, Err(_)) => {}
         }
         let is_fenced = matches!(
@@ -284,32 +287,4 @@ fn acquire(
         batch_size: 8,
     };
     Some(partition.acquire(now_ms, &ask, (wanted.start, &batches), &RULES))
-}
-
-fn load(state: &ShareState) -> SharePartition {
-    if state.start_offset < 0 {
-        return SharePartition::beginning_at(0);
-    }
-    let batches = state.batches.iter().map(|batch| StateBatch {
-        offsets: batch.first_offset..batch.last_offset + 1,
-        state: StoredState::from_code(batch.delivery_state),
-        deliveries: batch.delivery_count,
-    });
-    SharePartition::load(state.start_offset, &batches.collect::<Vec<_>>(), &RULES)
-}
-
-fn change(write: &Write, state_epoch: i32, leader_epoch: i32) -> StateChange {
-    let batches = write.batches.iter().map(|batch| coordinator::StateBatch {
-        first_offset: batch.offsets.start,
-        last_offset: batch.offsets.end - 1,
-        delivery_state: batch.state as i8,
-        delivery_count: batch.deliveries,
-    });
-    StateChange {
-        state_epoch,
-        leader_epoch,
-        start_offset: write.start_offset,
-        delivery_complete_count: write.delivery_complete_count,
-        batches: batches.collect(),
-    }
 }

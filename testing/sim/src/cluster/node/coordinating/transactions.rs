@@ -1,11 +1,13 @@
 //! Passes requests to the transaction coordinator, verifies transactional records, and drives [`node::markers`].
 
+use super::super::logs::Hosted;
 use coordinator::{
     AddPartitions, Ending, GroupError, TransactionConfig, TransactionError, TransactionEvent,
     TransactionPartition, TransactionState, TransactionVersion, WriteError,
 };
 use model::{CONSUMER_OFFSETS, ErrorCode, TRANSACTION_STATE, TopicPartition};
 use node::markers::{AttemptId, Command};
+use node::verification::{self, Guard, Verification};
 use planted::Plant;
 use replication::Acks;
 use storage::Origin;
@@ -191,20 +193,25 @@ impl Node {
 
     /// A producer brings records or offsets of its transaction. Unless that is open here, its coordinator is asked first.
     pub(in super::super) fn transact(&mut self, ticket: Ticket, asked: Transactional, now_ms: i64) {
-        let replica = self.logs.partitions.get(&asked.tp).map(|hosted| &hosted.replica);
-        let Some((log, led_in)) = replica.and_then(|it| Some((it.log(), it.leader_epoch()?))) else {
+        let coordinator = self.leader_of(TRANSACTION_STATE, 0);
+        let Some(Hosted { replica, .. }) = self.logs.partitions.get(&asked.tp) else {
             return self.answer(ticket, Answer::Elsewhere);
         };
         let (producer, joins) = (asked.producer, asked.version == TransactionVersion::V2);
-        if log.is_in_transaction(producer.id, producer.epoch)
-            || (!joins && Plant::NoVerification.is_planted())
-        {
-            return self.admit(ticket, asked, now_ms);
+        if !verification::is_needed(replica, producer) {
+            return self.admit(ticket, asked, Verification::Unasked, now_ms);
         }
-        // One that was replaced, and has not heard of it, would vouch for a transaction that its successor has ended here.
-        let marked_in = log.coordinator_epoch(producer.id).filter(|_| !joins);
-        let coordinator = self.leader_of(TRANSACTION_STATE, 0);
-        let Some((coordinator, _)) = coordinator.filter(|(_, epoch)| Some(epoch.0) >= marked_in) else {
+        if !joins && Plant::NoVerification.is_planted() {
+            return self.admit(ticket, asked, Verification::Waived, now_ms);
+        }
+        let admissions = self.coordinators.admissions.entry(asked.tp.clone()).or_default();
+        let guard = Guard::new(admissions, replica, producer);
+        // A deposed coordinator would vouch for a transaction that its successor has ended here.
+        let marked_in = guard.marked_in.filter(|_| !joins);
+        let Some((coordinator, _)) =
+            coordinator.filter(|(_, epoch)| replica.is_leader() && Some(epoch.0) >= marked_in)
+        else {
+            admissions.forget(guard.inquiry);
             return self.answer(ticket, Answer::Elsewhere);
         };
         let request = AddPartitions {
@@ -217,50 +224,44 @@ impl Node {
             true => OfTransaction::Add(request),
             false => OfTransaction::Verify(request),
         });
-        let admissions = self.coordinators.admissions.entry(asked.tp.clone()).or_default();
-        let flight = Flight::Enlist(Box::new(Enlisting {
-            ticket,
-            inquiry: admissions.inquire(producer),
-            led_in,
-            asked,
-        }));
+        let flight = Flight::Enlist(Box::new(Enlisting { ticket, guard, asked }));
         self.orders.push(Order::Ask(coordinator, flight, question));
     }
 
-    /// The coordinator has answered.
+    /// The coordinator has responded.
     pub(in super::super) fn enlisted(&mut self, enlisting: Enlisting, answer: Option<Answer>, now_ms: i64) {
-        let Enlisting {
-            ticket,
-            inquiry,
-            led_in,
-            asked,
-        } = enlisting;
-        let admissions = self.coordinators.admissions.entry(asked.tp.clone()).or_default();
-        let counts = admissions.counts(inquiry);
-        admissions.forget(inquiry);
-        let replica = self.logs.partitions.get(&asked.tp).map(|hosted| &hosted.replica);
-        // Markers that another leader wrote meanwhile have not passed here.
-        let Some(replica) = replica.filter(|it| it.leader_epoch() == Some(led_in)) else {
-            return self.answer(ticket, Answer::Elsewhere);
-        };
-        let is_open = replica
-            .log()
-            .is_in_transaction(asked.producer.id, asked.producer.epoch);
-        let refusal = match answer {
-            Some(Answer::Transaction(_, Ok(_))) if counts || is_open => {
-                return self.admit(ticket, asked, now_ms);
+        let Enlisting { ticket, guard, asked } = enlisting;
+        let (tp, refused) = (asked.tp.clone(), |code| Answer::Produced(Err(code)));
+        match answer {
+            Some(Answer::Transaction(_, Ok(_))) => {
+                self.admit(ticket, asked, Verification::Confirmed(guard), now_ms)
             }
-            Some(Answer::Transaction(_, Err(TransactionError::Fenced))) => ErrorCode::InvalidProducerEpoch,
+            Some(Answer::Transaction(_, Err(TransactionError::Fenced))) => {
+                self.answer(ticket, refused(ErrorCode::InvalidProducerEpoch))
+            }
             Some(Answer::Transaction(
                 _,
-                Ok(_) | Err(TransactionError::InvalidState | TransactionError::InvalidMapping),
-            )) => ErrorCode::InvalidTxnState,
-            _ => ErrorCode::NotEnoughReplicas,
-        };
-        self.answer(ticket, Answer::Produced(Err(refusal)));
+                Err(TransactionError::InvalidState | TransactionError::InvalidMapping),
+            )) => self.answer(ticket, refused(ErrorCode::InvalidTxnState)),
+            _ => self.answer(ticket, refused(ErrorCode::NotEnoughReplicas)),
+        }
+        self.coordinators
+            .admissions
+            .entry(tp)
+            .or_default()
+            .forget(guard.inquiry);
     }
 
-    fn admit(&mut self, ticket: Ticket, asked: Transactional, now_ms: i64) {
+    fn admit(&mut self, ticket: Ticket, asked: Transactional, by: Verification, now_ms: i64) {
+        let admissions = self.coordinators.admissions.entry(asked.tp.clone()).or_default();
+        let hosted = self.logs.partitions.get(&asked.tp);
+        match hosted.map(|it| verification::admit(admissions, &it.replica, asked.producer, by)) {
+            None | Some(Err(ErrorCode::NotLeaderOrFollower)) => {
+                return self.answer(ticket, Answer::Elsewhere);
+            }
+            Some(Err(code)) => return self.answer(ticket, Answer::Produced(Err(code))),
+            Some(Ok(())) => {}
+        }
         match asked.written {
             Written::Records(topic_id, batch) => {
                 let key = (topic_id, asked.tp.partition);

@@ -6,29 +6,30 @@ mod moves;
 mod syncing;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::Path;
 use std::sync::Arc;
 
 use metadata::Image;
 use metadata::image::{Partition, Topic};
 use model::{BrokerEpoch, BrokerId, CLUSTER_METADATA, Offset, TopicPartition, Uuid};
 use node::PartitionKey;
+use node::checkpoints::{Checkpoint, Checkpointed, finish_close, finish_deletion};
 use node::directories::{DirSlot as _, Doubts, assigned_dir, has_lost_dir, may_rebuild, superseded};
 use node::early_mark::EarlyMark;
 use node::kept::OpenedDir;
+use node::recovery::{Fate, Recovery, expected_replica};
 use node::sequences::RefusedBatches;
 use planted::Plant;
 use replication::{Durability, Replica, Woken};
 use storage::{
-    Cleaning, FolderKind, Journal, JournalContent, JournalKey, Log, LogCheckpoint, LogDir, LogPlace,
-    OffsetMap, PartitionFolder, PartitionMetadata, Random, Replayed, Shutdown, SimDisk,
+    Cleaning, FolderKind, JournalContent, JournalKey, Log, LogDir, LogPlace, OffsetMap, PartitionFolder,
+    Random, Replayed, Shutdown, SimDisk,
 };
 
 pub(super) use self::failures::Progress;
 use self::failures::Slot;
 use self::moves::Move;
 use self::syncing::Dir;
-use crate::cluster::setup::Config;
+use crate::cluster::setup::{Config, one_of};
 use crate::cluster::witness::JoinCheck;
 use crate::records::log_time;
 use crate::report::Moment;
@@ -199,75 +200,66 @@ impl Logs {
         if let Some(damage) = journal.damage().first() {
             return Err(Halt(format!("a journal that nothing happened to: {damage}")));
         }
+        let recovery = Recovery {
+            dir,
+            checkpoints: &checkpoints,
+            journal: &journal,
+            shutdown,
+            whole_bytes: one_of(&mut self.entropy, [0, 10_000, 1 << 30]),
+            now_ms: log_time(now_ms),
+        };
         let mut found = Partitions::new();
         for folder in dir.partition_folders().map_err(halt)? {
-            let tp = folder.topic_partition.clone();
-            let Some(topic_id) = self.owner(dir, &folder, image, &elsewhere)? else {
-                continue;
-            };
-            let offset_in = |offsets: &OffsetMap| offsets.get(&tp).copied().unwrap_or(Offset::ZERO);
-            let checkpoint = LogCheckpoint {
-                recovery_point: offset_in(&checkpoints.recovery_points),
-                log_start_offset: offset_in(&checkpoints.log_start_offsets),
-                compacted_upto: offset_in(&checkpoints.compacted),
-                shutdown,
-            };
-            let rows = journal.rows(&JournalKey {
-                topic_id,
-                topic_partition: tp.clone(),
-            });
-            let opened = Log::open_replaying(
-                place(dir, &tp),
-                checkpoint,
-                self.config.log_of(&tp),
-                &rows,
-                log_time(now_ms),
-            );
-            let (mut log, report) = opened.map_err(halt)?;
-            if let Some(fault) = report.journal_fault {
-                return Err(Halt(format!("{tp}: {fault}")));
-            }
-            if let Some(unsynced) = log.dirty() {
-                if !Plant::BelieveTheCache.is_planted() {
-                    unsynced.sync().map_err(halt)?;
+            let key = expected_replica(image, self.broker, &folder.topic_partition, &elsewhere);
+            match (recovery.fate(&folder, key.as_ref()).map_err(halt)?, key) {
+                (Fate::Open, Some(key)) => {
+                    let hosted = self.open_log(&recovery, slot, (&folder, &key), image)?;
+                    found.insert(key.topic_partition, hosted);
                 }
-                log.mark_synced(&unsynced);
+                (Fate::Remove, _) => dir.remove_folder(&folder.path).map_err(halt)?,
+                (Fate::Unassigned | Fate::OtherTopic, _) => drop(
+                    dir.retire_folder(&folder.path, FolderKind::Stray, self.unique())
+                        .map_err(halt)?,
+                ),
+                (Fate::Unidentified(why), _) => return Err(Halt(why)),
+                (Fate::Open | Fate::Skip | Fate::Stray, _) => {}
             }
-            let (high_watermark, end) = (offset_in(&checkpoints.high_watermarks), log.log_end_offset());
-            let hosted = Hosted::new(log, topic_id, slot, high_watermark);
-            let may_lose = self.counts_cache || hosted.early.is_present() || self.config.may_lose();
-            if end < high_watermark && !may_lose {
-                return Err(Halt(format!("{tp} lost committed records")));
-            }
-            found.insert(tp, hosted);
         }
         let finished = journal.finish(disk, dir.path(), &BTreeSet::new(), Replayed::Whole);
         finished.map(|()| found).map_err(halt)
     }
 
-    /// The topic id of a folder that holds a replica of this broker. Other live folders are set aside.
-    fn owner(
-        &mut self,
-        dir: &LogDir,
-        folder: &PartitionFolder,
+    /// What the server would report as lost records is a violation, unless the configuration allows the loss.
+    fn open_log(
+        &self,
+        recovery: &Recovery<'_>,
+        slot: usize,
+        (folder, key): (&PartitionFolder, &JournalKey),
         image: &Image,
-        elsewhere: &BTreeSet<TopicPartition>,
-    ) -> Result<Option<Uuid>, Halt> {
-        let tp = &folder.topic_partition;
-        if folder.kind == FolderKind::Deleted {
-            dir.remove_folder(&folder.path).map_err(halt)?;
+    ) -> Result<Hosted, Halt> {
+        let (tp, mut fault) = (&key.topic_partition, None);
+        let (config, durability) = (self.config.log_of(tp), self.durability(image, &tp.topic));
+        let log = recovery.open(folder, key, config, durability, |_, report| {
+            fault = report
+                .journal_fault
+                .as_ref()
+                .map(|fault| format!("{tp}: {fault}"));
+        });
+        let (log, high_watermark) = (log.map_err(halt)?, recovery.high_watermark(tp));
+        let is_short = log.log_end_offset() < high_watermark;
+        let hosted = Hosted::new(log, key.topic_id, slot, high_watermark);
+        if is_short && !(self.counts_cache || hosted.early.is_present() || self.config.may_lose()) {
+            return Err(Halt(format!("{tp} lost committed records")));
         }
-        if folder.kind != FolderKind::Live || &*tp.topic == CLUSTER_METADATA {
-            return Ok(None);
+        fault.map_or(Ok(hosted), |fault| Err(Halt(fault)))
+    }
+
+    fn durability(&self, image: &Image, topic: &str) -> Durability {
+        let set = image.configs.topic(topic).get("durability");
+        match self.counts_cache || set.is_some_and(|value| &**value == "pagecache") {
+            true => Durability::PageCache,
+            false => Durability::Fsync,
         }
-        let metadata = PartitionMetadata::read(&**dir.disk(), &folder.path).map_err(halt)?;
-        let topic = metadata.and_then(|metadata| image.topics.by_id(metadata.topic_id));
-        let partition = topic.and_then(|topic| topic.partition(tp.partition));
-        if partition.is_some_and(|it| it.replicas.contains(&self.broker)) && !elsewhere.contains(tp) {
-            return Ok(topic.map(|topic| topic.id));
-        }
-        let retired = dir.retire_folder(&folder.path, FolderKind::Stray, self.unique());
-        retired.map(|_| None).map_err(halt)
     }
 
     fn unique(&mut self) -> Uuid {
@@ -289,12 +281,7 @@ impl Logs {
             && let Some(slot) = self.slot_for(key, partition)
         {
             let dir = self.log_dir(slot)?;
-            if dir.is_in_checkpoints(&tp) {
-                // The offsets of a deleted log must not pass for this one's.
-                self.checkpoint(slot)?;
-                let is_here = |other: &_| self.partitions.get(other).is_some_and(|it| it.slot == slot);
-                dir.forget_compacted(is_here).map_err(halt)?;
-            }
+            self.checkpointed(slot)?.forget_offsets(&tp).map_err(halt)?;
             let log = Log::create(
                 place(&dir, &tp),
                 topic.id,
@@ -305,16 +292,14 @@ impl Logs {
                 .insert(tp, Hosted::new(log.map_err(halt)?, topic.id, slot, Offset::ZERO));
             self.offline.remove(&key);
         }
+        let mut durability = self.durability(image, &topic.name);
         let Some(hosted) = find(&mut self.partitions, key) else {
             return Ok(());
         };
-        let set = image.configs.topic(&topic.name).get("durability");
-        let mut durability = match set.is_some_and(|value| &**value == "pagecache") {
-            true => Durability::PageCache,
-            false => Durability::Fsync,
-        };
-        hosted.early.permit(durability).map_err(halt)?;
-        if self.counts_cache || Plant::CountTheCache.is_planted() {
+        if !self.counts_cache {
+            hosted.early.permit(durability).map_err(halt)?;
+        }
+        if Plant::CountTheCache.is_planted() {
             durability = Durability::PageCache;
         }
         if std::mem::replace(&mut hosted.durability, durability) != durability {
@@ -355,10 +340,13 @@ impl Logs {
             let (dir, slot, key) = (self.log_dir(hosted.slot)?, hosted.slot, hosted.journal_key());
             self.forget(hosted.key);
             drop(hosted.replica.into_log(&mut self.woken));
-            // The folder goes before the journal's records: what a crash leaves of it must not pass for a log.
-            let retired = dir.retire_folder(&dir.partition_path(&tp), FolderKind::Deleted, self.unique());
-            retired.map_err(halt)?;
-            self.void_in_journal(slot, &key)?;
+            let renamed = dir.rename_folder(&dir.partition_path(&tp), FolderKind::Deleted, self.unique());
+            renamed.map_err(halt)?;
+            let void = || {
+                self.void_in_journal(slot, &key)
+                    .map_err(|Halt(why)| std::io::Error::other(why))
+            };
+            finish_deletion(&dir, void).map_err(halt)?;
         }
         Ok(keys)
     }
@@ -406,19 +394,19 @@ impl Logs {
         Ok(())
     }
 
+    fn checkpointed(&self, slot: usize) -> Result<DirReplicas<'_>, Halt> {
+        Ok(DirReplicas {
+            dir: self.log_dir(slot)?,
+            slot,
+            partitions: &self.partitions,
+        })
+    }
+
     fn write_checkpoints(&self, slot: usize) -> Result<(), Halt> {
-        let offsets = |offset: fn(&Replica<u64, u64>) -> Offset| -> OffsetMap {
-            let members = self.partitions.iter().filter(|(_, hosted)| hosted.slot == slot);
-            members
-                .map(|(tp, hosted)| (tp.clone(), offset(&hosted.replica)))
-                .collect()
-        };
-        let (dir, mut starts) = (self.log_dir(slot)?, offsets(|it| it.log().start_to_note()));
-        starts.retain(|_, start| *start > Offset::ZERO);
-        dir.write_high_watermarks(|| offsets(Replica::high_watermark_to_note))
-            .map_err(halt)?;
-        dir.write_log_start_offsets(|| starts).map_err(halt)?;
-        dir.write_recovery_points(|| offsets(|it| it.log().flushed_offset()))
+        let dir = self.checkpointed(slot)?;
+        Checkpoint::ALL
+            .into_iter()
+            .try_for_each(|it| dir.checkpoint(it))
             .map_err(halt)
     }
 
@@ -447,20 +435,19 @@ impl Logs {
 
     /// Shuts the directories down cleanly.
     pub(super) fn close(mut self, epoch: BrokerEpoch) -> Result<(), Halt> {
-        self.checkpoint_all()?;
         for (slot, dir) in self
             .dirs()
             .map(|(slot, it)| (slot, it.log_dir.clone()))
             .collect::<Vec<_>>()
         {
+            self.checkpointed(slot)?.begin_close().map_err(halt)?;
             let mut ends = OffsetMap::new();
             for (tp, hosted) in self.partitions.extract_if(.., |_, hosted| hosted.slot == slot) {
                 let log = hosted.replica.into_log(&mut Vec::new());
                 ends.insert(tp, log.log_end_offset());
                 log.close().map_err(halt)?;
             }
-            dir.write_recovery_points(|| ends).map_err(halt)?;
-            Journal::remove(&**dir.disk(), Path::new(DIR)).map_err(halt)?;
+            finish_close(&dir, ends).map_err(halt)?;
             dir.mark_clean_shutdown(epoch).map_err(halt)?;
         }
         Ok(())
@@ -484,6 +471,32 @@ impl Logs {
             }
         }
         Ok(None)
+    }
+}
+
+/// The replicas of one directory.
+struct DirReplicas<'a> {
+    dir: Arc<LogDir>,
+    slot: usize,
+    partitions: &'a Partitions,
+}
+
+impl Checkpointed for DirReplicas<'_> {
+    fn dir(&self) -> &LogDir {
+        &self.dir
+    }
+
+    fn offsets(&self, checkpoint: Checkpoint) -> OffsetMap {
+        let members = self.partitions.iter().filter(|(_, it)| it.slot == self.slot);
+        members
+            .filter_map(|(tp, it)| Some((tp.clone(), checkpoint.offset_of(&it.replica)?)))
+            .collect()
+    }
+
+    fn hosts(&self, partition: &TopicPartition) -> bool {
+        self.partitions
+            .get(partition)
+            .is_some_and(|it| it.slot == self.slot)
     }
 }
 

@@ -1,9 +1,9 @@
 //! Drives [`storage::LogCopy`] and [`storage::Switch`]: one replica at a time moves to the broker's other log directory.
 
 use metadata::Image;
-use model::Offset;
+use node::checkpoints::{Checkpointed as _, arrival};
 use node::{PartitionKey, partition_in};
-use storage::{Arrival, Assigned, FutureFate, LogCopy, LogDir, PartitionFolder, Switch, settle_moves};
+use storage::{Assigned, FutureFate, LogCopy, LogDir, PartitionFolder, Switch, settle_moves};
 
 use super::{Logs, find};
 use crate::report::Moment;
@@ -127,12 +127,7 @@ impl Logs {
             .to_copy()
             .ok_or_else(|| halt("the log went offline"))?;
         let whole = moving.copy.finish(&log).map_err(halt)?;
-        let arrival = Arrival {
-            recovery_point: replica.log().flushed_offset(),
-            log_start_offset: replica.log().log_start_offset(),
-            high_watermark: replica.high_watermark_to_note(),
-            compacted_upto: source.compacted_upto(tp).unwrap_or(Offset::ZERO),
-        };
+        let arrival = arrival(replica, source.compacted_upto(tp));
         target.note_arrival(tp, arrival).map_err(halt)?;
         let mut switch = Switch::new(&source, &target, &moving.future);
         switch.advance().map_err(halt)?;
@@ -143,6 +138,6 @@ impl Logs {
         switch.release_source().map_err(halt)?;
         self.happened.push(Moment::DirChanged);
         self.void_in_journal(slot, &key)?;
-        self.write_checkpoints(slot)
+        self.checkpointed(slot)?.forget_offsets(tp).map_err(halt)
     }
 }

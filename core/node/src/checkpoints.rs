@@ -1,0 +1,101 @@
+//! What the checkpoint files of a log directory say about its replicas, and the order of durable steps when a log is created,
+//! moved, deleted or closed. Kafka: `LogManager`, and `ReplicaManager.checkpointHighWatermarks`.
+
+use std::io;
+
+use model::{Offset, TopicPartition};
+use replication::Replica;
+use storage::{Arrival, Journal, LogDir, OffsetMap};
+
+/// A checkpoint file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Checkpoint {
+    /// `replication-offset-checkpoint`.
+    HighWatermarks,
+    /// `recovery-point-offset-checkpoint`.
+    RecoveryPoints,
+    /// `log-start-offset-checkpoint`.
+    LogStarts,
+}
+
+impl Checkpoint {
+    /// All of them.
+    pub const ALL: [Checkpoint; 3] = [
+        Checkpoint::HighWatermarks,
+        Checkpoint::RecoveryPoints,
+        Checkpoint::LogStarts,
+    ];
+
+    /// What the file may say about a replica.
+    pub fn offset_of<P, F: Clone>(self, replica: &Replica<P, F>) -> Option<Offset> {
+        match self {
+            Checkpoint::HighWatermarks => Some(replica.high_watermark_to_note()),
+            Checkpoint::RecoveryPoints => Some(replica.log().flushed_offset()),
+            Checkpoint::LogStarts => {
+                Some(replica.log().start_to_note()).filter(|start| *start > Offset::ZERO)
+            }
+        }
+    }
+}
+
+/// A log directory with its open replicas.
+pub trait Checkpointed {
+    /// The directory.
+    fn dir(&self) -> &LogDir;
+    /// [`Checkpoint::offset_of`] each replica.
+    fn offsets(&self, checkpoint: Checkpoint) -> OffsetMap;
+    /// Whether a partition is open here.
+    fn hosts(&self, partition: &TopicPartition) -> bool;
+
+    /// Writes a file, if it would change.
+    fn checkpoint(&self, checkpoint: Checkpoint) -> io::Result<()> {
+        let offsets = || self.offsets(checkpoint);
+        match checkpoint {
+            Checkpoint::HighWatermarks => self.dir().write_high_watermarks(offsets),
+            Checkpoint::RecoveryPoints => self.dir().write_recovery_points(offsets),
+            Checkpoint::LogStarts => self.dir().write_log_start_offsets(offsets),
+        }
+    }
+
+    /// Must succeed before a log is created. The files go by name, and the offsets of an earlier log would cost the new one its
+    /// records after a crash. One write omits all logs that are gone.
+    fn forget_offsets(&self, partition: &TopicPartition) -> io::Result<()> {
+        self.dir().forget_arrival(partition);
+        if !self.dir().is_in_checkpoints(partition) {
+            return Ok(());
+        }
+        Checkpoint::ALL
+            .into_iter()
+            .try_for_each(|it| self.checkpoint(it))?;
+        self.dir().forget_compacted(|other| self.hosts(other))
+    }
+
+    /// The first step of a clean shutdown, while the logs are open and nothing syncs them any more.
+    fn begin_close(&self) -> io::Result<()> {
+        self.checkpoint(Checkpoint::HighWatermarks)?;
+        self.checkpoint(Checkpoint::LogStarts)
+    }
+}
+
+/// The last step of a clean shutdown: the logs are closed at these offsets, so nothing needs the journal.
+pub fn finish_close(dir: &LogDir, ends: OffsetMap) -> io::Result<()> {
+    dir.write_recovery_points(|| ends)?;
+    Journal::remove(&**dir.disk(), dir.path())
+}
+
+/// Makes the deletion of renamed logs durable. The names go first: without its records in the journal, what a crash leaves must
+/// not pass for a log. The records go in any case, or they would be replayed into the next log of the same partition.
+pub fn finish_deletion(dir: &LogDir, void_in_journal: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
+    let renamed = dir.sync_names();
+    void_in_journal().and(renamed)
+}
+
+/// What the checkpoints of another directory have to say before a replica moves there.
+pub fn arrival<P, F: Clone>(replica: &Replica<P, F>, compacted_upto: Option<Offset>) -> Arrival {
+    Arrival {
+        recovery_point: replica.log().flushed_offset(),
+        log_start_offset: replica.log().log_start_offset(),
+        high_watermark: replica.high_watermark_to_note(),
+        compacted_upto: compacted_upto.unwrap_or(Offset::ZERO),
+    }
+}
