@@ -256,7 +256,7 @@ mod tests {
         let otlp = Format::Otlp { since: 1, now: 2 };
         for (format, expected) in [
             (Format::Text, "{group=\"a \t\r\0\x1f\\n\\\\tb\"} 1\n"),
-            (otlp, r#""a \u0009\u000d\u0000\u001f\n\\tb""#),
+            (otlp, r#""a \t\r\u0000\u001F\n\\tb""#),
         ] {
             let mut page = Page::of(format);
             page.gauges("lag", "").add(&[("group", "a \t\r\0\x1f\n\\tb")], 1);
