@@ -57,6 +57,12 @@ pub trait Checkpointed {
         }
     }
 
+    /// After an unclean shutdown. Logs may end below their old offsets, which must not pass for the records that follow.
+    fn checkpoint_recovered(&self) -> io::Result<()> {
+        self.checkpoint(Checkpoint::RecoveryPoints)?;
+        self.checkpoint(Checkpoint::HighWatermarks)
+    }
+
     /// Must succeed before a log is created. The files go by name, and the offsets of an earlier log would cost the new one its
     /// records after a crash. One write omits all logs that are gone.
     fn forget_offsets(&self, partition: &TopicPartition) -> io::Result<()> {

@@ -215,11 +215,9 @@ impl HostedDir {
         written
     }
 
-    /// Writes down where recovered logs are durable. A log that had to be cut below its old recovery point would not be
-    /// recovered up to there the next time.
     pub(super) fn note_recovered(&self) {
         if !self.is_failed()
-            && let Err(error) = self.checkpoint(Checkpoint::RecoveryPoints)
+            && let Err(error) = self.checkpoint_recovered()
         {
             self.upkeep_failed(&error);
         }

@@ -174,6 +174,7 @@ impl Logs {
         {
             let found = self.recover(slot, &opened, opened.last_shutdown.shutdown, image, now_ms)?;
             self.partitions.extend(found);
+            self.checkpointed(slot)?.checkpoint_recovered().map_err(halt)?;
         }
         Ok(())
     }
