@@ -72,7 +72,7 @@ impl Network {
     pub(super) fn draw_stalls(&mut self, one_in: u64, random: &mut Random) {
         let kinds = [
             (Traffic::Isr, 2),
-            (Traffic::Lifecycle, one_of(random, [4, 12])),
+            (Traffic::Lifecycle, 12),
             (Traffic::Fetch, one_of(random, [5, 12, 50])),
             (Traffic::Produce, 20),
             (Traffic::Coordinators, 20),
@@ -100,7 +100,7 @@ impl Network {
             Some(Fault::Paused(until_ms)) if now_ms < *until_ms => (until_ms - now_ms, self.usual_ms),
             Some(Fault::Slow) => (0, 1_200),
             _ if stalls.is_some_and(|(_, one_in)| random.one_in(*one_in)) => {
-                (0, one_of(random, [STALL_MS / 4, STALL_MS]))
+                (0, one_of(random, [STALL_MS / 4, STALL_MS, STALL_MS]))
             }
             _ if self.lossy.is_some() && random.one_in(20) => (0, 3_000),
             _ => (0, self.usual_ms),

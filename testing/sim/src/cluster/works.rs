@@ -18,6 +18,8 @@ pub(crate) struct Works {
     pub(crate) dir_moves: bool,
     /// Preferred leaders change, so that running leaders are deposed.
     pub(crate) elections: bool,
+    /// One broker asks to be fenced again and again, as for a disk that stalls, while it goes on fetching.
+    pub(crate) flapping: bool,
     /// Voters come and go.
     pub(crate) voters: Option<Voting>,
 }
@@ -62,7 +64,8 @@ impl Works {
             moves,
             disks,
             dir_moves: random.one_in(if disks { 2 } else { 6 }),
-            elections: nodes > 1 && !moves && (setup == Setup::Delays || random.one_in(6)),
+            elections: nodes > 1 && !moves && random.one_in(if setup == Setup::Delays { 2 } else { 5 }),
+            flapping: nodes > 1 && random.one_in(if setup == Setup::Delays { 2 } else { 20 }),
             voters: voters.then_some(voting),
         }
     }

@@ -72,6 +72,7 @@ pub(super) fn format_metadata(disk: &dyn Disk, start: &Start<'_>, now_ms: i64) -
 struct Broker<'a> {
     logs: &'a mut Logs,
     intent: Intent,
+    is_stalled: bool,
     now_ms: i64,
 }
 
@@ -81,9 +82,11 @@ impl BrokerState for Broker<'_> {
     }
 
     fn is_withdrawn(&self) -> bool {
-        self.logs
-            .syncing_since_ms()
-            .is_some_and(|since_ms| self.now_ms - since_ms > HANG_MS)
+        self.is_stalled
+            || self
+                .logs
+                .syncing_since_ms()
+                .is_some_and(|since_ms| self.now_ms - since_ms > HANG_MS)
     }
 
     fn working_dirs(&self) -> Vec<Uuid> {
@@ -229,6 +232,7 @@ impl Node {
             let mut broker = Broker {
                 logs: &mut self.logs,
                 intent: self.intent,
+                is_stalled: now_ms < self.stalled_until_ms,
                 now_ms,
             };
             let command = lifecycle.step(now_ms, outcome, &self.image, &mut broker);
@@ -294,6 +298,12 @@ impl Node {
         lifecycle
             .session_start_ms()
             .is_none_or(|start_ms| start_ms + SESSION_MS <= now_ms)
+    }
+
+    /// The watchdog finds a disk stalled for so long.
+    pub(crate) fn withdraw(&mut self, stall_ms: i64, now_ms: i64) -> Result<(), Halt> {
+        self.stalled_until_ms = now_ms + stall_ms;
+        self.alarm(Alarm::Lifecycle, now_ms)
     }
 
     /// Begins a controlled shutdown.

@@ -135,6 +135,7 @@ pub(crate) struct Node {
     held: VecDeque<Held>,
     to_load: VecDeque<Box<Committed>>,
     is_proposing: bool,
+    stalled_until_ms: i64,
     tick_at: Option<i64>,
     /// Whether the quorum's deadline may have changed.
     has_stepped: bool,
@@ -193,6 +194,7 @@ impl Node {
             held: VecDeque::new(),
             to_load: VecDeque::new(),
             is_proposing: false,
+            stalled_until_ms: 0,
             tick_at: None,
             has_stepped: true,
             fetchers: BTreeMap::new(),

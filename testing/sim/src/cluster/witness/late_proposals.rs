@@ -26,12 +26,20 @@ impl LateProposals {
     /// Whether the controller would accept one that names this replica, once its broker is unfenced.
     pub(super) fn may_add(&self, id: BrokerId, key: PartitionKey, state: &Partition, image: &Image) -> bool {
         let epoch_of = |id| image.cluster.broker(id).map(|broker| broker.epoch);
+        // A broker that shuts down is never eligible again.
+        let may_return = || {
+            image
+                .cluster
+                .broker(id)
+                .is_some_and(|it| !it.in_controlled_shutdown)
+        };
         self.0.iter().any(|(_, (leader, epoch), proposal)| {
             (proposal.topic_id, proposal.partition) == key
                 && (proposal.leader_epoch, proposal.partition_epoch)
                     == (state.leader_epoch, state.partition_epoch)
                 && epoch_of(*leader) == Some(*epoch)
                 && proposal.isr.contains(&(id, epoch_of(id)))
+                && may_return()
         })
     }
 }

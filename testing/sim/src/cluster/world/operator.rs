@@ -22,6 +22,7 @@ use crate::violation::{Violation, must};
 pub(super) enum Work {
     Moves,
     Elections,
+    Flapping(BrokerId),
     Disks,
     DirMoves,
     Voters,
@@ -45,6 +46,7 @@ impl World {
         let all = [
             works.moves.then_some(Work::Moves),
             works.elections.then_some(Work::Elections),
+            self.any_node().filter(|_| works.flapping).map(Work::Flapping),
             works.disks.then_some(Work::Disks),
             works.dir_moves.then_some(Work::DirMoves),
             works.voters.map(|_| Work::Voters),
@@ -62,7 +64,7 @@ impl World {
         let most_ms = match work {
             Work::Elections => 200,
             Work::Moves => one_of(&mut self.random, [50, 300, 1_200]),
-            Work::Disks => 3_000,
+            Work::Disks | Work::Flapping(_) => 3_000,
             Work::DirMoves | Work::Voters => 500,
         };
         let pause_ms = 1 + self.within(most_ms);
@@ -70,6 +72,10 @@ impl World {
         let waits = self.asked.values().any(|it| it.asker == Asker::Operator(work));
         match work {
             Work::Disks => return self.fail_disk(),
+            Work::Flapping(id) => {
+                let stall_ms = self.within(pause_ms.unsigned_abs());
+                return self.with_running(id, |node, now_ms| node.withdraw(stall_ms, now_ms));
+            }
             Work::DirMoves => {
                 return self
                     .any_node()
