@@ -8,6 +8,9 @@ use broker::format::FormatError;
 use gracchus_terminal::failure::Usage;
 use storage::MetaProperties;
 
+/// Log filters and alerts know these warnings as the server's.
+const LOGGER: &str = "gracchus_commands::server";
+
 /// Reads a configuration. Overrides take precedence over `KAFKA_` environment variables, and those over the file.
 pub(crate) fn given(file: &Path, overrides: &[(String, String)]) -> anyhow::Result<Given> {
     let mut given = Given::in_file(file)?;
@@ -88,7 +91,7 @@ pub(crate) fn node_of(path: Option<&Path>, given: &Given) -> anyhow::Result<Node
     for lonely in &review.lonely {
         // The key applies only when `__consumer_offsets` is created.
         if !(has_groups && lonely.name == "offsets.topic.replication.factor") {
-            tracing::warn!("{lonely}");
+            tracing::warn!(target: LOGGER, "{lonely}");
         }
     }
     Ok(config)
@@ -101,21 +104,23 @@ pub(crate) fn log_what_does_nothing(review: &Review) {
         |key: &&UnknownKey| key.hint.is_none() && matches!(key.origin, Some(Origin::Variable(_)));
     let (foreign, unknown): (Vec<_>, Vec<_>) = review.unknown.iter().partition(is_foreign);
     for key in unknown {
-        tracing::warn!("{key}");
+        tracing::warn!(target: LOGGER, "{key}");
     }
     let foreign: Vec<_> = foreign.iter().filter_map(|key| key.origin.as_ref()).collect();
     if !foreign.is_empty() {
         let names: Vec<_> = foreign.iter().map(ToString::to_string).collect();
         tracing::warn!(
+            target: LOGGER,
             "ignoring environment variables that match no configuration key: {}",
             names.join(", ")
         );
     }
     for doubtful in &review.doubtful {
-        tracing::warn!("{doubtful}");
+        tracing::warn!(target: LOGGER, "{doubtful}");
     }
     if !review.idle.is_empty() {
         tracing::warn!(
+            target: LOGGER,
             "configuration keys with no effect in this version: {}",
             review.idle.join(", ")
         );
