@@ -397,6 +397,7 @@ mod tests {
             }
             .into(),
             PartitionRecord {
+                partition_id: 0,
                 topic_id,
                 replicas: vec![1],
                 isr: vec![1],

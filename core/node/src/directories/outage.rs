@@ -305,6 +305,7 @@ mod tests {
             topic_id,
         };
         let partition = PartitionRecord {
+            partition_id: 0,
             topic_id,
             replicas: vec![1, 2],
             isr: vec![1, 2],
