@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use controller::{BrokerHeartbeat, BrokerWish, DIRECTORY_ASSIGNMENT};
 use metadata::Image;
-use metadata::image::DIRECTORY_MIGRATING;
+use metadata::image::{DIRECTORY_LOST, DIRECTORY_MIGRATING};
 use model::{BrokerEpoch, BrokerId, ErrorCode, Uuid};
 use planted::Plant;
 
@@ -230,7 +230,7 @@ impl Lifecycle {
     }
 
     /// Reports directories that are online again, and replicas that have lost records. A registration of the same process keeps
-    /// its epoch, with Apache Kafka's controller too.
+    /// its epoch, with Apache Kafka's controller too (since KAFKA-16952).
     fn amend(&mut self, now_ms: i64, image: &Image, broker: &mut impl BrokerState) -> Option<Command> {
         let registered = image.cluster.broker(self.id);
         // A registration from before this level has no directories, and gets them now (KAFKA-16162).
@@ -278,15 +278,18 @@ impl Lifecycle {
 
     fn assign_dirs(&mut self, now_ms: i64, image: &Image, broker: &impl BrokerState) -> Command {
         let mut misplaced = broker.misplaced(image);
-        // The controller would take a directory that is not registered for a failed one.
-        if image
+        let has_dirs = image
             .cluster
             .broker(self.id)
-            .is_none_or(|it| it.log_dirs.is_empty())
-        {
-            let recorded = |key| partition_in(image, key)?.directory_of(self.id);
-            misplaced.retain(|(key, _)| recorded(*key) != Some(DIRECTORY_MIGRATING));
-        }
+            .is_some_and(|it| !it.log_dirs.is_empty());
+        misplaced.retain(|(key, dir)| {
+            match partition_in(image, *key).and_then(|it| it.directory_of(self.id)) {
+                _ if *dir == DIRECTORY_LOST => true,
+                // The controller would take a directory that is not registered for a failed one.
+                Some(DIRECTORY_MIGRATING) => has_dirs,
+                recorded => recorded != Some(*dir),
+            }
+        });
         if misplaced.is_empty() {
             return self.heartbeat(now_ms, image, broker);
         }
@@ -354,8 +357,8 @@ mod tests {
     const DIR: Uuid = Uuid([7; 16]);
     const KEY: PartitionKey = (Uuid([1; 16]), 0);
 
-    /// A broker with one replica, which the metadata does not have in its directory.
-    struct Broker(Intent);
+    /// A broker with one replica, which it reports in this directory.
+    struct Broker(Intent, Uuid);
 
     impl BrokerState for Broker {
         fn intent(&mut self) -> Intent {
@@ -377,7 +380,7 @@ mod tests {
             Vec::new()
         }
         fn misplaced(&self, _: &Image) -> Vec<(PartitionKey, Uuid)> {
-            vec![(KEY, DIR)]
+            vec![(KEY, self.1)]
         }
     }
 
@@ -419,7 +422,7 @@ mod tests {
 
     #[test]
     fn after_an_upgrade_to_kip_858_the_directories_are_registered_and_then_assigned() {
-        let broker = &mut Broker(Intent::Serve);
+        let broker = &mut Broker(Intent::Serve, DIR);
         let old = image(DIRECTORY_ASSIGNMENT - 1, Vec::new());
         assert!(matches!(
             lifecycle().step(0, Outcome::Done, &old, broker),
@@ -445,10 +448,28 @@ mod tests {
     }
 
     #[test]
+    fn a_broken_replica_is_reported_at_any_level() {
+        let (old, broker) = (
+            image(DIRECTORY_ASSIGNMENT - 1, Vec::new()),
+            &mut Broker(Intent::Serve, DIRECTORY_LOST),
+        );
+        assert_eq!(
+            lifecycle().step(0, Outcome::Done, &old, broker),
+            Command::AssignDirs(vec![(KEY, DIRECTORY_LOST)])
+        );
+    }
+
+    #[test]
     fn a_shutdown_without_a_controller_times_out() {
         let (mut lifecycle, image) = (lifecycle(), image(DIRECTORY_ASSIGNMENT - 1, Vec::new()));
-        let mut step =
-            |now_ms| lifecycle.step(now_ms, Outcome::Failed, &image, &mut Broker(Intent::ShutDown));
+        let mut step = |now_ms| {
+            lifecycle.step(
+                now_ms,
+                Outcome::Failed,
+                &image,
+                &mut Broker(Intent::ShutDown, DIR),
+            )
+        };
         for now_ms in [0, NO_CONTROLLER_TIMEOUT_MS] {
             assert!(matches!(step(now_ms), Command::Heartbeat(it) if it.wish == BrokerWish::ShutDown));
             assert_eq!(step(now_ms), Command::Sleep(RETRY_MS));

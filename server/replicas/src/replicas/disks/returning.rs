@@ -12,7 +12,7 @@ use broker_config::storage_dirs::{OpenedDir, is_formatted, open_again, open_dir,
 use broker_runtime::descriptors::Descriptors;
 use metadata::Image;
 use model::{Offset, TopicPartition};
-use node::checkpoints::{Checkpoint, Checkpointed};
+use node::checkpoints::Checkpointed as _;
 use node::directories::Found;
 use node::partition_in;
 use scopeguard::{ScopeGuard, guard};
@@ -204,7 +204,7 @@ impl Keeper {
         if !doubtful.is_empty() {
             dir.log_dir().note_lacking(&doubtful).map_err(words)?;
         }
-        dir.checkpoint(Checkpoint::RecoveryPoints).map_err(words)?;
+        dir.checkpoint_recovered().map_err(words)?;
         Ok((topics, doubtful))
     }
 
