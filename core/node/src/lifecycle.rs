@@ -278,16 +278,18 @@ impl Lifecycle {
 
     fn assign_dirs(&mut self, now_ms: i64, image: &Image, broker: &impl BrokerState) -> Command {
         let mut misplaced = broker.misplaced(image);
-        let has_dirs = image
-            .cluster
-            .broker(self.id)
-            .is_some_and(|it| !it.log_dirs.is_empty());
+        let registered = image.cluster.broker(self.id).map_or(&[][..], |it| &it.log_dirs);
+        // The controller takes a directory that is not registered for a failed one, and a replica that leaves it for a rebuilt one.
+        let mut unregistered = broker.working_dirs();
+        unregistered.retain(|dir| !registered.contains(dir));
         misplaced.retain(|(key, dir)| {
             match partition_in(image, *key).and_then(|it| it.directory_of(self.id)) {
                 _ if *dir == DIRECTORY_LOST => true,
-                // The controller would take a directory that is not registered for a failed one.
-                Some(DIRECTORY_MIGRATING) => has_dirs,
-                recorded => recorded != Some(*dir),
+                Some(DIRECTORY_MIGRATING) if registered.is_empty() => false,
+                Some(recorded) => {
+                    recorded != *dir && !unregistered.iter().any(|it| [recorded, *dir].contains(it))
+                }
+                None => true,
             }
         });
         if misplaced.is_empty() {
@@ -349,7 +351,7 @@ mod tests {
     use metadata::image::METADATA_VERSION;
     use metadata::{Delta, MetadataRecord};
     use wire::internal::metadata_log::{
-        FeatureLevelRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord,
+        FeatureLevelRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord,
     };
 
     use super::*;
@@ -445,6 +447,24 @@ mod tests {
             lifecycle().step(0, Outcome::Done, &registered, broker),
             Command::AssignDirs(vec![(KEY, DIR)])
         );
+    }
+
+    // Found by the simulator: the replica lost its eligibility although it had every record.
+    #[test]
+    fn a_move_out_of_a_returned_directory_is_reported_after_its_return() {
+        let other = Uuid([8; 16]);
+        for (registered, is_reported) in [(vec![other], false), (vec![other, DIR], true)] {
+            let mut image = image(DIRECTORY_ASSIGNMENT, registered);
+            let change = PartitionChangeRecord {
+                topic_id: KEY.0,
+                partition_id: 0,
+                directories: Some(vec![DIR]),
+                ..PartitionChangeRecord::default()
+            };
+            image.apply(&change.into(), &mut Delta::default()).unwrap();
+            let command = lifecycle().assign_dirs(0, &image, &Broker(Intent::Serve, other));
+            assert_eq!(command == Command::AssignDirs(vec![(KEY, other)]), is_reported);
+        }
     }
 
     #[test]
