@@ -52,6 +52,8 @@ struct Committed {
 struct Seen {
     /// The epoch it leads in.
     leads: Option<LeaderEpoch>,
+    /// The epoch in which it led until this event, and may still have committed records.
+    deposed: Option<LeaderEpoch>,
     high_watermark: Offset,
     log_start: Offset,
     /// So many committed records were compared with its log.
@@ -270,6 +272,7 @@ impl Witness {
         let key = &hosted.journal_key();
         let mut now = Seen {
             leads: hosted.replica.leader_epoch(),
+            deposed: before.leads.filter(|_| !hosted.replica.is_leader()),
             high_watermark: hosted.replica.high_watermark(),
             ..before
         };
@@ -345,7 +348,7 @@ impl Witness {
             if known.is_none() {
                 committed.push(Committed {
                     stored: record,
-                    said_in: epoch,
+                    said_in: now.deposed.unwrap_or(epoch),
                     log_start: start,
                 });
                 self.changes += 1;
