@@ -45,7 +45,11 @@ impl Doubts {
     /// Whether a replica may be served with fewer records than it had. If not, it becomes an open doubt.
     pub fn may_serve(&mut self, key: PartitionKey, partition: &Partition) -> bool {
         let is_relied_on = is_counted_on(partition, self.broker, self.used_until.get(&key).copied());
-        self.has_news |= is_relied_on && self.open.insert(key);
+        match is_relied_on {
+            true => self.has_news |= self.open.insert(key),
+            // It may be back in the ISR before the next heartbeat, and must not be reported then.
+            false => drop(self.open.remove(&key)),
+        }
         !is_relied_on
     }
 
@@ -54,11 +58,12 @@ impl Doubts {
         std::mem::take(&mut self.has_news)
     }
 
-    /// The replicas that wait for the controller.
-    pub fn open(&mut self, image: &Image) -> Vec<PartitionKey> {
+    /// The replicas that wait for the controller. One that `is_served` was re-created by a reassignment, and does not.
+    pub fn open(&mut self, image: &Image, is_served: impl Fn(PartitionKey) -> bool) -> Vec<PartitionKey> {
         self.open.retain(|key| {
             let until = self.used_until.get(key).copied();
-            partition_in(image, *key).is_some_and(|it| is_counted_on(it, self.broker, until))
+            !is_served(*key)
+                && partition_in(image, *key).is_some_and(|it| is_counted_on(it, self.broker, until))
         });
         self.open.iter().copied().collect()
     }
@@ -69,5 +74,49 @@ impl Doubts {
             is_counted_on(partition, self.broker, None) && super::has_lost_dir(slots, partition, self.broker)
         });
         lost.map(|(topic, index, _)| (topic.id, index)).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use metadata::Delta;
+    use model::Uuid;
+    use wire::internal::metadata_log::{PartitionRecord, TopicRecord};
+
+    use super::*;
+
+    const KEY: PartitionKey = (Uuid([1; 16]), 0);
+
+    fn image(isr: &[i32]) -> Image {
+        let topic = TopicRecord {
+            name: "t".into(),
+            topic_id: KEY.0,
+        };
+        let partition = PartitionRecord {
+            partition_id: 0,
+            topic_id: KEY.0,
+            replicas: vec![1, 2],
+            isr: isr.to_vec(),
+            leader: 2,
+            ..PartitionRecord::default()
+        };
+        let mut image = Image::default();
+        for record in [topic.into(), partition.into()] {
+            image.apply(&record, &mut Delta::default()).unwrap();
+        }
+        image
+    }
+
+    // Found by the simulator: a later amendment took the rebuilt replica's eligibility, and an empty log was elected.
+    #[test]
+    fn a_replica_that_is_rebuilt_between_two_heartbeats_is_not_reported_again() {
+        let (in_sync, out_of_sync, mut doubts) = (image(&[1, 2]), image(&[2]), Doubts::new(BrokerId(1)));
+        assert!(!doubts.may_serve(KEY, partition_in(&in_sync, KEY).unwrap()));
+        assert_eq!(doubts.open(&in_sync, |_| false), [KEY]);
+        assert!(doubts.may_serve(KEY, partition_in(&out_of_sync, KEY).unwrap()));
+        assert_eq!(doubts.open(&in_sync, |_| false), []);
+
+        assert!(!doubts.may_serve(KEY, partition_in(&in_sync, KEY).unwrap()));
+        assert_eq!(doubts.open(&in_sync, |_| true), []);
     }
 }

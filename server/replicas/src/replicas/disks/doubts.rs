@@ -21,7 +21,7 @@ impl Replicas {
 
     /// See [`Doubts::open`].
     pub fn open_doubts(&self, image: &Image) -> Vec<PartitionKey> {
-        self.with_doubts(|doubts| doubts.open(image))
+        self.with_doubts(|doubts| doubts.open(image, |key| self.partition_by_id(key.0, key.1).is_some()))
     }
 
     /// See [`Doubts::at_start`].

@@ -102,7 +102,7 @@ impl BrokerState for Broker<'_> {
     }
 
     fn doubts(&mut self, image: &Image) -> Vec<PartitionKey> {
-        self.logs.doubts.open(image)
+        self.logs.open_doubts(image)
     }
 
     fn misplaced(&self, image: &Image) -> Vec<(PartitionKey, Uuid)> {

@@ -213,6 +213,11 @@ impl Logs {
         Ok(())
     }
 
+    pub(in super::super) fn open_doubts(&mut self, image: &Image) -> Vec<PartitionKey> {
+        let is_served = |key| self.partitions.values().any(|it| it.key == key);
+        self.doubts.open(image, is_served)
+    }
+
     /// The replicas that are not where the metadata has them, with the directory to report.
     pub(in super::super) fn misplaced(&self, image: &Image) -> Vec<(PartitionKey, Uuid)> {
         let online = self.partitions.values().filter_map(|hosted| {
