@@ -1,5 +1,7 @@
 //! Why a group refuses.
 
+use model::ErrorCode;
+
 /// Why a request to a group was refused. The host maps each to one error code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
@@ -145,4 +147,17 @@ pub enum WriteError {
     /// The log directory failed.
     #[error("the log directory failed")]
     Storage,
+}
+
+impl WriteError {
+    /// Its code in a response of the group or share coordinator.
+    pub fn code(self) -> ErrorCode {
+        match self {
+            WriteError::NotLeader | WriteError::Storage => ErrorCode::NotCoordinator,
+            WriteError::NotEnoughReplicas | WriteError::TimedOut => ErrorCode::CoordinatorNotAvailable,
+            WriteError::ProducerFenced => ErrorCode::InvalidProducerEpoch,
+            WriteError::CoordinatorFenced => ErrorCode::TransactionCoordinatorFenced,
+            WriteError::TooLarge => ErrorCode::UnknownServerError,
+        }
+    }
 }

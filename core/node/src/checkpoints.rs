@@ -1,11 +1,11 @@
 //! What the checkpoint files of a log directory say about its replicas, and the order of durable steps when a log is created,
-//! moved, deleted or closed. Kafka: `LogManager`, and `ReplicaManager.checkpointHighWatermarks`.
+//! deleted or closed. Kafka: `LogManager`, and `ReplicaManager.checkpointHighWatermarks`.
 
 use std::io;
 
 use model::{Offset, TopicPartition};
 use replication::Replica;
-use storage::{Arrival, Journal, LogDir, OffsetMap};
+use storage::{Journal, LogDir, OffsetMap};
 
 /// A checkpoint file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,14 +94,4 @@ pub fn finish_close(dir: &LogDir, ends: OffsetMap) -> io::Result<()> {
 pub fn finish_deletion(dir: &LogDir, void_in_journal: impl FnOnce() -> io::Result<()>) -> io::Result<()> {
     let renamed = dir.sync_names();
     void_in_journal().and(renamed)
-}
-
-/// What the checkpoints of another directory have to say before a replica moves there.
-pub fn arrival<P, F: Clone>(replica: &Replica<P, F>, compacted_upto: Option<Offset>) -> Arrival {
-    Arrival {
-        recovery_point: replica.log().flushed_offset(),
-        log_start_offset: replica.log().log_start_offset(),
-        high_watermark: replica.high_watermark_to_note(),
-        compacted_upto: compacted_upto.unwrap_or(Offset::ZERO),
-    }
 }

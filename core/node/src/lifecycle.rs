@@ -164,9 +164,9 @@ impl Lifecycle {
         }
     }
 
-    /// When the last heartbeat was sent that found the broker unfenced. Its session lasts at least one timeout from then.
-    pub fn session_start_ms(&self) -> Option<i64> {
-        self.unfenced_ms
+    /// Until when no controller fences the broker: one timeout after the last heartbeat was sent that found it unfenced.
+    pub fn session_end_ms(&self, session_timeout_ms: i64) -> Option<i64> {
+        Some(self.unfenced_ms?.saturating_add(session_timeout_ms))
     }
 
     /// Takes the outcome of the previous command, and returns the next one.

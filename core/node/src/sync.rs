@@ -87,12 +87,21 @@ pub enum Round<L> {
 /// The checkpointer's next task.
 #[derive(Debug)]
 pub enum Task<L> {
-    /// Sync the files of these logs, and then call [`JournalState::checkpointed`].
+    /// Look up these logs, and call [`JournalState::begin_checkpoint`].
     Checkpoint(Vec<JournalKey>),
-    /// Sync the files of these logs, for which no request waits.
-    Flush(Vec<L>),
+    /// Sync logs for which no request waits.
+    Flush(Flush<L>),
     /// Create the journal, and then call [`JournalState::created`].
     Create,
+}
+
+/// Logs whose files the checkpointer syncs. It does what [`JournalState::activity`] says and then calls [`JournalState::advance`],
+/// until that is [`Activity::Idle`].
+#[derive(Debug)]
+pub struct Flush<L> {
+    /// The logs.
+    pub logs: Vec<L>,
+    frees_journal: bool,
 }
 
 /// The journal of one directory, and the work that is waiting for its checkpointer.
@@ -100,7 +109,7 @@ pub enum Task<L> {
 pub struct JournalState<L> {
     /// Created when many logs are dirty at once, or few of them often.
     pub journal: Option<Journal>,
-    /// Set by the checkpointer.
+    /// What the checkpointer is doing.
     pub activity: Activity,
     /// The logs for the next [`Task::Flush`].
     pub to_flush: Vec<L>,
@@ -211,20 +220,51 @@ impl<L: Clone> JournalState<L> {
             return Some(Task::Checkpoint(keys));
         }
         if !self.to_flush.is_empty() {
-            return Some(Task::Flush(std::mem::take(&mut self.to_flush)));
+            self.activity = Activity::WritingBack;
+            return Some(Task::Flush(Flush {
+                logs: std::mem::take(&mut self.to_flush),
+                frees_journal: false,
+            }));
         }
         (self.journal.is_none() && std::mem::take(&mut self.is_wanted)).then_some(Task::Create)
     }
 
-    /// A checkpoint begins. Returns whether it should skip [`Activity::WritingBack`], because the journal fills quickly.
-    pub fn begin_checkpoint(&mut self, now_ms: i64) -> bool {
+    /// Begins a checkpoint. It skips [`Activity::WritingBack`] if the journal fills quickly.
+    pub fn begin_checkpoint(&mut self, mut logs: Vec<L>, now_ms: i64) -> Flush<L> {
         let last_ms = self.checkpoint_ms.replace(now_ms);
-        std::mem::take(&mut self.was_awaited) || last_ms.is_some_and(|last_ms| now_ms - last_ms < HASTE_MS)
+        let is_urgent = std::mem::take(&mut self.was_awaited)
+            || last_ms.is_some_and(|last_ms| now_ms - last_ms < HASTE_MS);
+        self.activity = if is_urgent {
+            Activity::SyncingFiles
+        } else {
+            Activity::WritingBack
+        };
+        if Plant::ReuseEarly.is_planted() {
+            logs.clear();
+        }
+        Flush {
+            logs,
+            frees_journal: true,
+        }
     }
 
-    /// The files of a [`Task::Checkpoint`] are durable, so its journal file can be overwritten.
-    pub fn checkpointed(&mut self) {
-        self.journal.as_mut().map(Journal::checkpointed);
+    /// The current activity has succeeded. After the last one of a checkpoint its journal file can be overwritten, unless a log
+    /// `is_offline`: that was not synced, so the journal may have its only durable records. Such a log is the error.
+    pub fn advance<'a>(&mut self, flush: &'a Flush<L>, is_offline: impl Fn(&L) -> bool) -> Result<(), &'a L> {
+        if self.activity == Activity::WritingBack {
+            self.activity = Activity::SyncingFiles;
+            return Ok(());
+        }
+        self.activity = Activity::Idle;
+        if flush.frees_journal {
+            flush
+                .logs
+                .iter()
+                .find(|log| is_offline(log))
+                .map_or(Ok(()), Err)?;
+            self.journal.as_mut().map(Journal::checkpointed);
+        }
+        Ok(())
     }
 
     /// The result of a [`Task::Create`]: `None` if space or descriptors were lacking.
@@ -346,10 +386,14 @@ mod tests {
     #[test]
     fn a_checkpoint_is_in_haste_when_it_follows_another_soon_or_was_awaited() {
         let mut state = state();
-        let begun = [0, HASTE_MS / 2, HASTE_MS, 2 * HASTE_MS].map(|at_ms| state.begin_checkpoint(at_ms));
+        let is_urgent = |state: &mut JournalState<()>, at_ms| {
+            state.begin_checkpoint(Vec::new(), at_ms);
+            state.activity == Activity::SyncingFiles
+        };
+        let begun = [0, HASTE_MS / 2, HASTE_MS, 2 * HASTE_MS].map(|at_ms| is_urgent(&mut state, at_ms));
         assert_eq!(begun, [false, true, true, false]);
         state.await_checkpoint();
-        assert!(state.begin_checkpoint(3 * HASTE_MS));
-        assert!(!state.begin_checkpoint(4 * HASTE_MS));
+        assert!(is_urgent(&mut state, 3 * HASTE_MS));
+        assert!(!is_urgent(&mut state, 4 * HASTE_MS));
     }
 }

@@ -24,7 +24,10 @@ pub enum Truncated {
     JournalFull,
 }
 
-/// A replica whose lock is released between the steps of a truncation.
+/// The delayed requests of a replica that can complete.
+pub type Wakes<L> = Vec<Woken<<L as ReplicaLock>::Produce, <L as ReplicaLock>::Fetch>>;
+
+/// A replica whose lock is released between the steps of a truncation or a move.
 pub trait ReplicaLock {
     /// The token of a delayed produce.
     type Produce;
@@ -34,10 +37,7 @@ pub trait ReplicaLock {
     /// Calls `act` under the lock; `None` if the replica is gone.
     fn with<T>(
         &mut self,
-        act: impl FnOnce(
-            &mut Replica<Self::Produce, Self::Fetch>,
-            &mut Vec<Woken<Self::Produce, Self::Fetch>>,
-        ) -> T,
+        act: impl FnOnce(&mut Replica<Self::Produce, Self::Fetch>, &mut Wakes<Self>) -> T,
     ) -> Option<T>;
 }
 

@@ -50,6 +50,12 @@ impl From<ErrorCode> for Refusal {
     }
 }
 
+impl node::share::ApiError for Refusal {
+    fn code(&self) -> ErrorCode {
+        self.code
+    }
+}
+
 impl From<ControllerError> for Refusal {
     fn from(why: ControllerError) -> Refusal {
         Refusal::new(controller_code(why), why)

@@ -75,8 +75,7 @@ impl OpenedDirs {
 
     /// Notes a registration, durably: before anything can count in the life that it names.
     pub fn note_broker_epoch(&self, epoch: BrokerEpoch) -> Result<(), StorageDirsError> {
-        self.in_each(|dir| dir.log_dir.forget_lacking())?;
-        self.in_each(|dir| dir.log_dir.note_lives(Some(epoch), None))
+        self.in_each(|dir| node::directories::begin_serving(&dir.log_dir, Some(epoch)))
     }
 
     fn in_each(&self, note: impl Fn(&OpenedDir) -> std::io::Result<()>) -> Result<(), StorageDirsError> {

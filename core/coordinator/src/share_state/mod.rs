@@ -12,6 +12,7 @@ use std::fmt;
 use std::str::FromStr;
 use std::sync::Arc;
 
+use model::ErrorCode;
 use model::Uuid;
 
 pub use record::{ShareRecord, Snapshot, StateEntry, Update};
@@ -175,6 +176,21 @@ pub enum ShareStateError {
     /// What the request decided could not be made durable.
     #[error("cannot write to __share_group_state: {0}")]
     Write(#[from] WriteError),
+}
+
+impl ShareStateError {
+    /// Its code in a response.
+    pub fn code(self) -> ErrorCode {
+        match self {
+            ShareStateError::Invalid(_) | ShareStateError::NotInitialized => ErrorCode::InvalidRequest,
+            ShareStateError::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
+            ShareStateError::FencedLeader => ErrorCode::FencedLeaderEpoch,
+            ShareStateError::FencedState => ErrorCode::FencedStateEpoch,
+            ShareStateError::Full => ErrorCode::UnknownServerError,
+            ShareStateError::NotCoordinator => ErrorCode::NotCoordinator,
+            ShareStateError::Write(error) => error.code(),
+        }
+    }
 }
 
 /// The limits and times of the share coordinator.

@@ -11,6 +11,7 @@ use metadata::image::Partition;
 use model::{BrokerId, LeaderEpoch};
 use replication::is_counted_on;
 
+use super::{DirSlot, Placement, assigned_dir, has_lost_dir, is_lost};
 use crate::{PartitionKey, partition_in};
 
 /// The doubts of one broker.
@@ -53,6 +54,31 @@ impl Doubts {
         !is_relied_on
     }
 
+    /// Decides where a missing replica is created. One whose directory is lost is rebuilt once nothing relies on its records.
+    /// Without a leader it could be elected and discard the partition's records, so that needs `unclean.leader.election.enable`.
+    pub fn place(
+        &mut self,
+        key: PartitionKey,
+        partition: &Partition,
+        slots: &[impl DirSlot],
+        allows_unclean: impl FnOnce() -> bool,
+    ) -> Placement {
+        let broker = self.broker;
+        let may_rebuild = || {
+            partition
+                .leader
+                .map_or_else(allows_unclean, |leader| leader != broker)
+        };
+        match assigned_dir(partition, broker) {
+            None => Placement::Any,
+            Some(id) if !is_lost(slots, id) => Placement::In(id),
+            Some(_) => match may_rebuild() && self.may_serve(key, partition) {
+                true => Placement::Rebuild,
+                false => Placement::Wait,
+            },
+        }
+    }
+
     /// Whether a doubt was opened since the last call, so that the lifecycle should wake up.
     pub fn take_news(&mut self) -> bool {
         std::mem::take(&mut self.has_news)
@@ -69,9 +95,9 @@ impl Doubts {
     }
 
     /// The doubts of a starting broker: the replicas that are still relied on, although their directory is lost.
-    pub fn at_start(&self, image: &Image, slots: &[impl super::DirSlot]) -> Vec<PartitionKey> {
+    pub fn at_start(&self, image: &Image, slots: &[impl DirSlot]) -> Vec<PartitionKey> {
         let lost = image.topics.partitions().filter(|(.., partition)| {
-            is_counted_on(partition, self.broker, None) && super::has_lost_dir(slots, partition, self.broker)
+            is_counted_on(partition, self.broker, None) && has_lost_dir(slots, partition, self.broker)
         });
         lost.map(|(topic, index, _)| (topic.id, index)).collect()
     }

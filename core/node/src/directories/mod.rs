@@ -2,7 +2,9 @@
 //! `ReplicaManager.handleLogDirFailure`, where a failed directory stays offline until a restart.
 
 mod doubts;
+mod hang;
 mod outage;
+mod returned;
 mod superseded;
 
 use std::sync::Arc;
@@ -11,7 +13,9 @@ use metadata::image::{DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition};
 use model::{BrokerId, Uuid};
 
 pub use doubts::Doubts;
+pub use hang::{DiskState, Hangs, check_hangs};
 pub use outage::{Command, DirOutages, Found, Loss, Timing, Waiting};
+pub use returned::{begin_serving, is_adopted, is_recreated, note_losses};
 pub use superseded::superseded;
 
 /// An entry of `log.dirs`.
@@ -74,10 +78,15 @@ pub fn has_lost_dir(slots: &[impl DirSlot], partition: &Partition, broker: Broke
     assigned_dir(partition, broker).is_some_and(|id| is_lost(slots, id))
 }
 
-/// Whether a replica whose directory is lost may be rebuilt from an empty log, once its [`Doubts`] are resolved. Without a leader
-/// it could be elected and discard the partition's records, so that needs `unclean.leader.election.enable`.
-pub fn may_rebuild(partition: &Partition, broker: BrokerId, allows_unclean: impl FnOnce() -> bool) -> bool {
-    partition
-        .leader
-        .map_or_else(allows_unclean, |leader| leader != broker)
+/// Where the log of a replica is created that no online directory holds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Placement {
+    /// In any directory: the metadata assigns none.
+    Any,
+    /// In this one only. An empty log beside an offline directory would hide its records.
+    In(Uuid),
+    /// In any directory, empty, because its own is lost.
+    Rebuild,
+    /// Nowhere yet, although its directory is lost.
+    Wait,
 }

@@ -14,7 +14,7 @@ use broker_config::storage_dirs::{OpenedDirs, open_log_dirs, random_uuid};
 use broker_config::{ConfigErrors, Endpoint, NodeConfig};
 use broker_coordinators::share_partitions::SharePartitions;
 use broker_coordinators::{
-    Groups, MarkerChannel, NodeCatalog, ShareErrands, ShareStates, Transactions, carry_out_all,
+    Groups, MarkerChannel, NodeCatalog, Persister, ShareStates, Transactions, carry_out_all,
 };
 use broker_network::Bound;
 use broker_network::audit::Audit;
@@ -132,8 +132,8 @@ impl Opened {
         let catalog = NodeCatalog::new(node.metadata.clone(), node.running.clone());
         // Until these are in the node, `Parts::abandon` does not find them.
         let replicas = guard(replicas, |it| it.abandon());
-        let (share_errands, errands_thread) = ShareErrands::new(node.cluster.clone())?;
-        let due = share_errands.due.clone();
+        let (persister, persister_thread) = Persister::new(node.cluster.clone())?;
+        let due = persister.due.clone();
         let groups = Groups::of_replicas(config, replicas.clone(), catalog.clone(), due, halt)?;
         let groups = guard(groups, |it| it.stop());
         let share_states = ShareStates::of_replicas(config, replicas.clone(), catalog.clone(), halt)?;
@@ -153,7 +153,7 @@ impl Opened {
             node.running.clone(),
             node.cluster.clone(),
             replicas.clone(),
-            share_errands.clone(),
+            persister.clone(),
         );
         let parts = BrokerParts {
             share_partitions,
@@ -163,13 +163,13 @@ impl Opened {
             groups: ScopeGuard::into_inner(groups),
             transactions: ScopeGuard::into_inner(transactions),
             share_states: ScopeGuard::into_inner(share_states),
-            share_errands,
+            persister,
         };
         let listeners = listeners(&node.running, &parts);
         // Nobody else sets it.
         let _ = node.broker.set(parts);
         carry_out_all(marker_channel(&node), endings, halt)?;
-        errands_thread.start(
+        persister_thread.start(
             node.groups().clone(),
             node.share_states(),
             node.replicas().clone(),

@@ -48,9 +48,8 @@ impl Heartbeats {
         self.register_controller().await;
         let exit = loop {
             let command = lifecycle.step(steady_ms(), outcome, &node.metadata.image(), &mut self);
-            if let Some(start_ms) = lifecycle.session_start_ms() {
-                node.metadata
-                    .session_lasts(start_ms.saturating_add(sessions.session_timeout_ms));
+            if let Some(end_ms) = lifecycle.session_end_ms(sessions.session_timeout_ms) {
+                node.metadata.session_lasts(end_ms);
             }
             outcome = match command {
                 Command::Amend { log_dirs, doubtful } => self.amend(log_dirs, &doubtful).await,

@@ -9,7 +9,7 @@ use broker_config::NodeConfig;
 use broker_config::running::Running;
 use broker_config::secured::Secured;
 use broker_coordinators::share_partitions::SharePartitions;
-use broker_coordinators::{Groups, ShareErrands, ShareStates, Transactions};
+use broker_coordinators::{Groups, Persister, ShareStates, Transactions};
 use broker_network::audit::Audit;
 use broker_network::peers::Peers;
 use broker_network::quotas::Quotas;
@@ -81,7 +81,7 @@ pub struct BrokerParts {
     /// The share partitions whose state this node keeps.
     pub share_states: Arc<ShareStates>,
     /// Where that state is asked for, here or elsewhere.
-    pub share_errands: Arc<ShareErrands>,
+    pub persister: Arc<Persister>,
 }
 
 /// The parts of a node that are opened before its controller.
@@ -187,7 +187,7 @@ impl Node {
     }
 
     /// Where that state is asked for, here or elsewhere.
-    pub(crate) fn share_errands(&self) -> &Arc<ShareErrands> {
-        &self.broker().share_errands
+    pub(crate) fn persister(&self) -> &Arc<Persister> {
+        &self.broker().persister
     }
 }

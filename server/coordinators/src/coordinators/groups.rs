@@ -6,7 +6,7 @@ use broker_config::NodeConfig;
 use broker_replicas::Replicas;
 use broker_runtime::halt::Halt;
 use broker_runtime::log_limit::LogLimit;
-use coordinator::{Catalog, GroupConfig, GroupError, GroupEvent, Happening, WriteError};
+use coordinator::{Catalog, GroupConfig, GroupError, GroupEvent, Happening};
 use model::{CONSUMER_OFFSETS, ErrorCode};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
@@ -157,12 +157,6 @@ pub fn group_error_code(error: GroupError) -> ErrorCode {
             ErrorCode::InvalidRequest
         }
         GroupError::NotCoordinator => ErrorCode::NotCoordinator,
-        GroupError::Write(error) => match error {
-            WriteError::NotLeader | WriteError::Storage => ErrorCode::NotCoordinator,
-            WriteError::NotEnoughReplicas | WriteError::TimedOut => ErrorCode::CoordinatorNotAvailable,
-            WriteError::ProducerFenced => ErrorCode::InvalidProducerEpoch,
-            WriteError::CoordinatorFenced => ErrorCode::TransactionCoordinatorFenced,
-            WriteError::TooLarge => ErrorCode::UnknownServerError,
-        },
+        GroupError::Write(error) => error.code(),
     }
 }

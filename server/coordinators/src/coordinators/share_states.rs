@@ -15,7 +15,7 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 
 use super::all::Coordinators;
-use super::group_errands::fetch_and_carry_out;
+use super::group_state::fetch_and_carry_out;
 use super::groups::{Groups, find_log};
 use super::kind::OfShares;
 
@@ -43,33 +43,33 @@ impl ShareStates {
     }
 }
 
-/// The way to the thread `share-errands`. What is asked of this broker itself is appended there, which may wait for a disk.
-pub struct ShareErrands {
+/// The way to the thread `share-persister`. What is asked of this broker itself is appended there, which may wait for a disk.
+pub struct Persister {
     runtime: Handle,
     pub(super) cluster: Arc<ClusterClient>,
-    /// Groups that have an errand to be fetched. Each says so once a second at most.
+    /// Groups that have a persister request. Each says so once a second at most.
     pub due: UnboundedSender<Arc<str>>,
 }
 
 /// That thread, before it is started.
-pub struct ErrandsThread {
+pub struct PersisterThread {
     runtime: Runtime,
     cluster: Arc<ClusterClient>,
     due: UnboundedReceiver<Arc<str>>,
 }
 
-impl ShareErrands {
-    pub fn new(cluster: Arc<ClusterClient>) -> std::io::Result<(Arc<ShareErrands>, ErrandsThread)> {
+impl Persister {
+    pub fn new(cluster: Arc<ClusterClient>) -> std::io::Result<(Arc<Persister>, PersisterThread)> {
         let runtime = Builder::new_current_thread().enable_time().build()?;
         let (sender, due) = unbounded_channel();
-        let errands = ShareErrands {
+        let persister = Persister {
             runtime: runtime.handle().clone(),
             cluster: cluster.clone(),
             due: sender,
         };
         Ok((
-            Arc::new(errands),
-            ErrandsThread {
+            Arc::new(persister),
+            PersisterThread {
                 runtime,
                 cluster,
                 due,
@@ -108,8 +108,8 @@ impl ShareErrands {
     }
 }
 
-impl ErrandsThread {
-    /// Runs errands and prunes, until the node stops.
+impl PersisterThread {
+    /// Sends requests and prunes, until the node stops.
     pub fn start(
         self,
         groups: Arc<Groups>,
@@ -118,7 +118,7 @@ impl ErrandsThread {
         halt: &Arc<Halt>,
     ) -> std::io::Result<()> {
         let (
-            ErrandsThread {
+            PersisterThread {
                 runtime,
                 cluster,
                 mut due,
@@ -139,7 +139,7 @@ impl ErrandsThread {
                 }
             }
         };
-        states.spawn("share-errands", halt, move || runtime.block_on(serve))
+        states.spawn("share-persister", halt, move || runtime.block_on(serve))
     }
 }
 

@@ -8,12 +8,11 @@
 //! Locks are taken in this order: the table's, a share partition's, its log's.
 
 mod dead_letters;
-mod keeper;
 mod led;
 mod letter;
 mod round;
 mod settings;
-mod trust;
+mod task;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -22,8 +21,12 @@ use std::thread::JoinHandle;
 
 use metadata::Image;
 use model::ErrorCode;
+use node::share::SessionOrder;
 use parking_lot::Mutex;
-use share::{Acknowledgement, Figures, Member, PartitionId, Rules, SessionError, SessionLimits, Sessions};
+use share::{
+    Acknowledgement, Figures, Member, PartitionId, Rules, SessionError, SessionLimits, Sessions,
+    SharePartition,
+};
 use tokio::sync::{Notify, mpsc, watch};
 
 pub(crate) use broker_cluster::refusal::Refusal;
@@ -38,9 +41,8 @@ use broker_replicas::{Hosted, HostedPartition, Replicas};
 use broker_runtime::halt::Halt;
 use broker_runtime::metrics::Metrics;
 
-use crate::coordinators::ShareErrands;
+use crate::coordinators::Persister;
 use led::LedShare;
-use trust::Came;
 
 /// The most partitions in all share sessions, made-up ones included: some 40 bytes each.
 pub const SESSION_PARTITIONS_MAX: usize = 1_000_000;
@@ -52,7 +54,7 @@ pub const SHARE_PARTITIONS_MAX: usize = 200_000;
 pub const UNKNOWN_PARTITIONS_MAX: usize = 250;
 
 /// A request's right to acquire records. It changes with the next request of its session, and closes with the session.
-pub(crate) type Turn = watch::Receiver<Came>;
+pub(crate) type Turn = watch::Receiver<SessionOrder>;
 
 /// What is counted, for metrics.
 #[derive(Debug, Default)]
@@ -72,7 +74,7 @@ pub struct SharePartitions {
     running: Arc<Running>,
     cluster: Arc<ClusterClient>,
     replicas: Arc<Replicas>,
-    errands: Arc<ShareErrands>,
+    persister: Arc<Persister>,
     table: Mutex<Table>,
     /// To the thread that keeps them.
     arrivals: mpsc::UnboundedSender<Arc<LedShare>>,
@@ -82,9 +84,9 @@ pub struct SharePartitions {
 }
 
 struct Table {
-    sessions: Sessions<watch::Sender<Came>>,
+    sessions: Sessions<watch::Sender<SessionOrder>>,
     /// That of the session that has taken up partitions last.
-    last_came: Came,
+    last_came: SessionOrder,
     groups: BTreeMap<Arc<str>, BTreeMap<PartitionId, Arc<LedShare>>>,
     /// The share partitions of all groups.
     count: usize,
@@ -99,7 +101,7 @@ impl SharePartitions {
         running: Arc<Running>,
         cluster: Arc<ClusterClient>,
         replicas: Arc<Replicas>,
-        errands: Arc<ShareErrands>,
+        persister: Arc<Persister>,
     ) -> (Arc<SharePartitions>, Arrivals) {
         let (arrivals, arrived) = mpsc::unbounded_channel();
         let table = Table {
@@ -116,7 +118,7 @@ impl SharePartitions {
             running,
             cluster,
             replicas,
-            errands,
+            persister,
             table: Mutex::new(table),
             arrivals,
             stopped: Notify::new(),
@@ -140,7 +142,7 @@ impl SharePartitions {
             runtime.block_on(async {
                 loop {
                     tokio::select! {
-                        Some(share) = arrived.recv() => drop(tokio::spawn(keeper::keep(own.clone(), share))),
+                        Some(share) = arrived.recv() => drop(tokio::spawn(task::run(own.clone(), share))),
                         () = own.stopped.notified() => return,
                     }
                 }
@@ -221,7 +223,7 @@ impl SharePartitions {
         if new().next().is_some() {
             let came = table.last_came + 1;
             for share in new().filter_map(|id| table.get(&member.group, *id)) {
-                share.taken_up(came);
+                share.with(|leader| leader.join(came));
             }
             // Nobody is told: it stays the turn of this request.
             table
@@ -313,15 +315,10 @@ impl SharePartitions {
         Ok(share)
     }
 
-    /// Whether any member of a group has a session here.
-    fn is_read_by(&self, group: &Arc<str>) -> bool {
-        self.table.lock().sessions.has_group(group)
-    }
-
     /// Lets go of a share partition that nobody reads and that has nothing to write. Whether it did.
     fn retire(&self, share: &Arc<LedShare>) -> bool {
         let mut table = self.table.lock();
-        let is_idle = !table.sessions.has_group(&share.group) && !share.has_unwritten();
+        let is_idle = !table.sessions.has_group(&share.group) && !share.with(|leader| leader.has_unwritten());
         if is_idle {
             table.remove(share);
         }
@@ -344,7 +341,13 @@ impl SharePartitions {
                 .cloned()
                 .collect()
         };
-        let told = |share: &Arc<LedShare>| Some((share.group.clone(), share.log.clone(), share.figures()?));
+        let told = |share: &Arc<LedShare>| {
+            Some((
+                share.group.clone(),
+                share.log.clone(),
+                share.with(|leader| leader.serving().map(SharePartition::figures))?,
+            ))
+        };
         all.iter().filter_map(told).collect()
     }
 }

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use broker_replicas::{OutlineAsked, Reads, Watching};
 use broker_runtime::clock::steady_ms;
 use model::{ErrorCode, Offset};
+use node::share::SessionOrder;
 use replication::{FetchRefused, Seen};
 use share::{Acquired, Ask, Content, Outline, PartitionId};
 use storage::{FirstBatch, LogOutline};
@@ -17,7 +18,6 @@ use tokio::sync::Notify;
 use wire::Records;
 
 use super::led::LedShare;
-use super::trust::Came;
 use super::{GroupSettings, Refusal, SharePartitions, Turn};
 
 /// The most partitions that a network thread goes through.
@@ -52,7 +52,7 @@ pub struct ShareRound {
     /// Its bytes are what is still allowed.
     limits: ShareLimits,
     turn: Turn,
-    came: Came,
+    came: SessionOrder,
     shares: Vec<Arc<LedShare>>,
     found: Vec<(PartitionId, Result<Delivery, Refusal>)>,
     bell: Arc<Notify>,
@@ -207,7 +207,14 @@ impl ShareRound {
                 self.watch(share, &look.seen);
                 return Ok(None);
             }
-            let acquired = share.acquire(&self.ask, (look.wanted.start, &batches), &self.settings.rules)?;
+            let acquired = share.with(|leader| {
+                leader.acquire(
+                    steady_ms(),
+                    &self.ask,
+                    (look.wanted.start, &batches),
+                    &self.settings.rules,
+                )
+            })?;
             let Some((first, last)) = acquired.first().zip(acquired.last()) else {
                 continue;
             };

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use broker_runtime::clock::{now_ms, steady_ms};
 use model::Offset;
-use node::sync::{Activity, JournalState, Limits, Round, Task};
+use node::sync::{Activity, Flush, JournalState, Limits, Round, Task};
 use node::truncation::{ReplicaLock, Truncated, Truncation, truncate};
 use parking_lot::{Condvar, Mutex, MutexGuard};
 use replication::{CutLoss, CutRefused, Following};
@@ -86,8 +86,8 @@ impl DirJournal {
     }
 }
 
-/// A partition, and the requests to wake once the journal's lock is free.
-struct Locked<'a>(&'a HostedPartition, &'a mut Wakes);
+/// A partition, and the requests to wake once no lock is held.
+pub(super) struct Locked<'a>(pub(super) &'a HostedPartition, pub(super) &'a mut Wakes);
 
 impl ReplicaLock for Locked<'_> {
     type Produce = ProduceToken;
@@ -201,16 +201,11 @@ impl HostedDir {
             match state.next_task() {
                 Some(Task::Checkpoint(keys)) => {
                     let members = MutexGuard::unlocked(&mut state, || self.journaled(&keys));
-                    let in_haste = state.begin_checkpoint(steady_ms());
-                    self.flush(&mut state, &members, in_haste);
-                    if self.is_failed() {
-                        break;
-                    }
-                    are_online(&members)?;
-                    state.checkpointed();
+                    let flush = state.begin_checkpoint(members, steady_ms());
+                    self.flush(&mut state, &flush)?;
                     self.journal.notify();
                 }
-                Some(Task::Flush(partitions)) => self.flush(&mut state, &partitions, false),
+                Some(Task::Flush(flush)) => self.flush(&mut state, &flush)?,
                 Some(Task::Create) => {
                     let journal = MutexGuard::unlocked(&mut state, || self.make_journal())?;
                     state.created(journal, steady_ms());
@@ -240,16 +235,29 @@ impl HostedDir {
         }
     }
 
-    /// Makes the segments of these durable.
-    fn flush(&self, state: &mut MutexGuard<'_, State>, members: &[Arc<HostedPartition>], in_haste: bool) {
-        if !in_haste {
-            self.journal.hurry.store(false, Ordering::Relaxed);
-            state.activity = Activity::WritingBack;
-            MutexGuard::unlocked(state, || self.write_back(members));
+    /// Carries out a flush, unless the directory fails.
+    fn flush(
+        &self,
+        state: &mut MutexGuard<'_, State>,
+        flush: &Flush<Arc<HostedPartition>>,
+    ) -> std::io::Result<()> {
+        while state.activity != Activity::Idle {
+            if state.activity == Activity::WritingBack {
+                self.journal.hurry.store(false, Ordering::Relaxed);
+                MutexGuard::unlocked(state, || self.write_back(&flush.logs));
+            } else {
+                MutexGuard::unlocked(state, || self.sync_files(&flush.logs));
+            }
+            if self.is_failed() {
+                state.activity = Activity::Idle;
+                break;
+            }
+            let is_offline =
+                |log: &Arc<HostedPartition>| log.with(|it, _| it.log().is_offline()) == Some(true);
+            let advanced = state.advance(flush, is_offline);
+            advanced.map_err(|log| std::io::Error::other(format!("{} is offline", log.topic_partition())))?;
         }
-        state.activity = Activity::SyncingFiles;
-        MutexGuard::unlocked(state, || self.sync_files(members));
-        state.activity = Activity::Idle;
+        Ok(())
     }
 
     /// Little by little has the disk write what the segments of these hold, or puts the directory out of use.
@@ -273,19 +281,6 @@ impl HostedDir {
             (member.topic_id() == key.topic_id).then_some(member)
         };
         keys.iter().filter_map(here).collect()
-    }
-}
-
-/// What a log holds that went offline was not synced: the journal may have the only copy.
-fn are_online(members: &[Arc<HostedPartition>]) -> std::io::Result<()> {
-    let is_offline =
-        |member: &&Arc<HostedPartition>| member.with(|replica, _| replica.log().is_offline()) == Some(true);
-    match members.iter().find(is_offline) {
-        Some(member) => {
-            let error = format!("{} is offline", member.topic_partition());
-            Err(std::io::Error::other(error))
-        }
-        None => Ok(()),
     }
 }
 

@@ -10,7 +10,7 @@ use metadata::{Delta, Image};
 use model::{Offset, TopicPartition, Uuid};
 use node::affected;
 use node::checkpoints::{Checkpointed as _, finish_deletion};
-use node::directories::{assigned_dir, has_lost_dir, may_rebuild};
+use node::directories::{Placement, assigned_dir, has_lost_dir};
 use node::lifecycle::has_registration;
 use replication::RoleByImage;
 use storage::{FolderKind, JournalKey, Log, LogPlace, OpenError};
@@ -181,7 +181,7 @@ impl Replicas {
                 // Out of use until its directory is opened anew, but for want of room or where that is gone.
                 Some(Hosted::Offline)
                     if !self.unhosted.lock().contains(&(topic.id, index))
-                        && !self.is_made_anew((topic.id, index), partition, &config) =>
+                        && self.placement((topic.id, index), partition, &config) != Placement::Rebuild =>
                 {
                     continue;
                 }
@@ -308,17 +308,15 @@ impl Replicas {
         }
     }
 
-    /// The directory that the metadata log assigns. Only where it assigns none is one chosen: a partition that is made
-    /// anew, empty, beside the directory that holds its records would hide them.
+    /// The directory for a new log.
     fn dir_for(&self, job: &Job<'_>) -> Option<&Arc<HostedDir>> {
         let working = || self.dirs.working();
         // One that takes no new partitions is better than none.
         let fewest =
             || working().min_by_key(|dir| (!self.takes_replicas(dir), dir.is_full(), dir.member_count()));
-        match assigned_dir(job.partition, self.config.node_id) {
-            None => fewest(),
-            Some(_) if self.is_made_anew((job.topic.id, job.index), job.partition, &job.config) => fewest(),
-            Some(_) if self.has_lost_dir(job.partition) => {
+        match self.placement((job.topic.id, job.index), job.partition, &job.config) {
+            Placement::Any | Placement::Rebuild => fewest(),
+            Placement::Wait => {
                 let (topic, index) = (&job.topic.name, job.index);
                 tracing::warn!(
                     "{topic}-{index}: the log directory of this replica is lost; the replica is rebuilt once \
@@ -327,15 +325,12 @@ impl Replicas {
                 );
                 None
             }
-            Some(id) => working().find(|dir| dir.id() == id),
+            Placement::In(id) => working().find(|dir| dir.id() == id),
         }
     }
 
-    /// Whether a replica whose directory is lost is rebuilt from an empty log now.
-    fn is_made_anew(&self, key: (Uuid, i32), partition: &Partition, config: &TopicConfig) -> bool {
-        may_rebuild(partition, self.config.node_id, || config.unclean_election)
-            && self.has_lost_dir(partition)
-            && self.with_doubts(|doubts| doubts.may_serve(key, partition))
+    fn placement(&self, key: (Uuid, i32), partition: &Partition, config: &TopicConfig) -> Placement {
+        self.with_doubts(|doubts| doubts.place(key, partition, self.dirs.slots(), || config.unclean_election))
     }
 
     /// Whether the directory of a replica is gone for good, as after a change of the disk.

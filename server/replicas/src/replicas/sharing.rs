@@ -38,13 +38,12 @@ impl HostedPartition {
         self.with(|replica, _| replica.leader_epoch()).flatten()
     }
 
-    /// Where the newest `most` leader epochs begin, oldest first; `None` unless it is led here in `leader_epoch`.
-    pub fn epoch_starts(&self, leader_epoch: LeaderEpoch, most: usize) -> Option<Vec<EpochStart>> {
+    /// Where each leader epoch begins, oldest first; `None` unless it is led here in `leader_epoch`.
+    pub fn epoch_starts(&self, leader_epoch: LeaderEpoch) -> Option<Vec<EpochStart>> {
         let reader = self.with(|replica, _| {
             (replica.leader_epoch() == Some(leader_epoch)).then(|| replica.log().reader())
         })??;
-        let all = reader.epoch_starts();
-        Some(all.iter().skip(all.len().saturating_sub(most)).copied().collect())
+        Some(reader.epoch_starts().to_vec())
     }
 
     /// The batches at some offsets, or at the nearest that the log has. May wait for the disk.

@@ -19,7 +19,7 @@ use node::follower::Report;
 use node::markers::AttemptId;
 use quorum::raft;
 use replication::{Acks, InSyncProposal};
-use share::{Acknowledgement, Acquired, WriteId};
+use share::{Acknowledgement, Acquired};
 use storage::JournalKey;
 use wire::messages::fetch::{FetchRequest, FetchResponse};
 
@@ -196,10 +196,8 @@ pub(crate) enum Flight {
     Report(BrokerId, Report),
     Enlist(Box<Enlisting>),
     Marker(AttemptId, TransactionPartition),
-    /// For a part of the errand of this number.
-    Initialize(u64, PartitionId),
-    /// A write of a share partition, or else the read with which its leader begins.
-    State(JournalKey, LeaderEpoch, Option<WriteId>),
+    /// One share partition of the persister's requests with this number.
+    State(u64, PartitionId),
     /// A producer's batch of this number.
     Batch(u64),
     Client,

@@ -42,7 +42,7 @@ impl Handler for DeleteGroups {
                 let error = match asked {
                     Ok(answer) => match answer.await {
                         Ok(Answer::Errand(Ok(Some(errand)))) => {
-                            let deleted = node.share_errands().run(delete_with_state(node.clone(), errand));
+                            let deleted = node.persister().run(delete_with_state(node.clone(), errand));
                             deleted.await.unwrap_or(ErrorCode::NotCoordinator)
                         }
                         answer => answer.map_or(ErrorCode::NotCoordinator, outcome),

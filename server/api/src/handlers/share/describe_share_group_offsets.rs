@@ -54,7 +54,7 @@ impl Handler for DescribeShareGroupOffsets {
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let (own, rights) = (node.clone(), node.rights(context));
-        let answer = node.share_errands().look(async move {
+        let answer = node.persister().look(async move {
             let (mut budget, mut seen, mut groups) = (AnswerBudget::default(), BTreeSet::new(), Vec::new());
             for asked in request.groups {
                 if seen.insert(asked.group_id.clone()) {

@@ -61,7 +61,7 @@ fn change_offsets<R: Refusable + Send + 'static>(
     node: &Node,
     change: impl Future<Output = Result<R, Refusal>> + Send + 'static,
 ) -> Reply<R> {
-    Reply::after(node.share_errands().run(change), Keeps::Request, |changed| {
+    Reply::after(node.persister().run(change), Keeps::Request, |changed| {
         Reply::Now(changed.unwrap_or_else(R::refused))
     })
 }

@@ -13,7 +13,7 @@ use wire::Str;
 use wire::messages::write_share_group_state::{PartitionResult, WriteStateResult};
 
 use crate::dispatch::{Keeps, Node, Reply};
-use crate::handlers::{Refusal, groups};
+use crate::handlers::Refusal;
 
 /// Brings each request to the shard of its share partition, all at once, and makes a response when all are answered.
 pub(super) fn serve<R: Send + 'static>(
@@ -71,16 +71,7 @@ pub(super) fn kept_out(asked: impl Iterator<Item = (PartitionId, StateRequest)>)
 }
 
 fn refusal(error: ShareStateError) -> Refusal {
-    let code = match error {
-        ShareStateError::Invalid(_) | ShareStateError::NotInitialized => ErrorCode::InvalidRequest,
-        ShareStateError::UnknownPartition => ErrorCode::UnknownTopicOrPartition,
-        ShareStateError::FencedLeader => ErrorCode::FencedLeaderEpoch,
-        ShareStateError::FencedState => ErrorCode::FencedStateEpoch,
-        ShareStateError::Full => ErrorCode::UnknownServerError,
-        ShareStateError::NotCoordinator => ErrorCode::NotCoordinator,
-        ShareStateError::Write(error) => groups::code(error.into()),
-    };
-    Refusal::new(code, error)
+    Refusal::new(error.code(), error)
 }
 
 /// An answer as messages have it: a code, a text, and what is said where there is no error.

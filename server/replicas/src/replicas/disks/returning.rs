@@ -12,9 +12,7 @@ use broker_config::storage_dirs::{OpenedDir, is_formatted, open_again, open_dir,
 use broker_runtime::descriptors::Descriptors;
 use metadata::Image;
 use model::{Offset, TopicPartition};
-use node::checkpoints::Checkpointed as _;
-use node::directories::Found;
-use node::partition_in;
+use node::directories::{Found, begin_serving, is_adopted, is_recreated, note_losses};
 use scopeguard::{ScopeGuard, guard};
 use storage::{DirLives, FolderKind, LastShutdown, MetaProperties, Shutdown};
 
@@ -22,7 +20,7 @@ use super::keeper::Keeper;
 use super::slots::Slot;
 use super::{Key, mounts};
 use crate::replicas::dir::HostedDir;
-use crate::replicas::load::{is_replica, load_again, topic_config};
+use crate::replicas::load::{load_again, topic_config};
 use crate::replicas::table::{Hosted, Topics};
 use crate::replicas::{DiskMonitor, OpenReplicas, Replicas};
 
@@ -41,8 +39,8 @@ fn release(dir: Arc<HostedDir>) {
 pub(super) struct Recovered {
     dir: Unserved,
     topics: Topics,
-    /// The replicas that may have less than they had.
-    doubtful: Vec<Key>,
+    /// How many replicas may have lost records.
+    losses: usize,
 }
 
 fn words(error: impl std::fmt::Display) -> String {
@@ -74,22 +72,13 @@ impl Keeper {
             .first()
             .ok_or("this broker has no log directory")?;
         let dir: Unserved = guard(first.beside(&opened), release);
-        let (topics, doubtful) = self.recover(&opened, &dir)?;
-        Ok(Recovered {
-            dir,
-            topics,
-            doubtful,
-        })
+        let (topics, losses) = self.recover(&opened, &dir)?;
+        Ok(Recovered { dir, topics, losses })
     }
 
     /// Serves the recovered logs.
     pub(super) fn serve(&self, recovered: Recovered) -> Option<Result<(), String>> {
-        let (log_dir, epoch) = (recovered.dir.log_dir(), self.replicas().broker_epoch());
-        // Before any record there is acknowledged.
-        if let Err(error) = log_dir
-            .forget_lacking()
-            .and_then(|()| log_dir.note_lives(epoch, None))
-        {
+        if let Err(error) = begin_serving(recovered.dir.log_dir(), self.replicas().broker_epoch()) {
             return Some(Err(words(error)));
         }
         let slot = self.slot.clone();
@@ -150,8 +139,8 @@ impl Keeper {
         Ok(())
     }
 
-    /// Returns the logs, and the replicas that may have lost records.
-    fn recover(&mut self, opened: &OpenedDir, dir: &Arc<HostedDir>) -> Result<(Topics, Vec<Key>), String> {
+    /// Returns the logs, and how many replicas may have lost records.
+    fn recover(&mut self, opened: &OpenedDir, dir: &Arc<HostedDir>) -> Result<(Topics, usize), String> {
         let (replicas, image) = (self.replicas().clone(), self.monitor.metadata.image());
         self.check_only_copies(opened, &image)?;
         self.slot
@@ -200,12 +189,8 @@ impl Keeper {
                 name(key)
             );
         }
-        let doubtful: Vec<Key> = losses.iter().map(|loss| loss.key).collect();
-        if !doubtful.is_empty() {
-            dir.log_dir().note_lacking(&doubtful).map_err(words)?;
-        }
-        dir.checkpoint_recovered().map_err(words)?;
-        Ok((topics, doubtful))
+        note_losses(&**dir, &losses).map_err(words)?;
+        Ok((topics, losses.len()))
     }
 
     /// A replica whose folder is missing is made anew, empty, and may then be elected: not where nobody else has its records.
@@ -269,9 +254,7 @@ impl Replicas {
         let mut unwanted = Vec::new();
         self.table.update(|topics| {
             for key in &offline {
-                let assigned = partition_in(&image, *key).and_then(|it| it.directory_of(self.config.node_id));
-                if assigned == Some(dir.id()) {
-                    // What has no folder there is made.
+                if is_recreated(&image, self.config.node_id, *key, dir.id()) {
                     topics.remove_partition(key.0, key.1);
                 }
             }
@@ -292,7 +275,7 @@ impl Replicas {
             "log directory {} is online again with {}, of which {} may have lost records",
             slot.path.display(),
             dir.member_names(),
-            recovered.doubtful.len()
+            recovered.losses
         );
     }
 
@@ -302,9 +285,8 @@ impl Replicas {
         for topic in found.iter() {
             let config = topic_config(image, &self.config, &topic.name);
             for (index, hosted) in &topic.partitions {
-                let known = partition_in(image, (topic.id, *index));
-                let is_held = known.is_some_and(|it| is_replica(it, self.config.node_id));
-                if !is_held || self.partition_by_id(topic.id, *index).is_some() {
+                let is_served = || self.partition_by_id(topic.id, *index).is_some();
+                if !is_adopted(image, self.config.node_id, (topic.id, *index), is_served) {
                     unwanted.push(hosted.clone());
                     continue;
                 }

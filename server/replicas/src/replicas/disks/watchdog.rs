@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use node::directories::{DiskState, check_hangs};
 use storage::LogDir;
 
 use super::probe::Probe;
@@ -185,30 +186,20 @@ impl Watchdog {
 
     fn act(&mut self) {
         let config = &self.monitor.config;
-        let responds = |dir: &Watched| !dir.is_failed() && dir.stalled_ticks() < TIMEOUT_TICKS / 2;
-        // Failing the last directory would halt the node.
-        let has_spare = self.dirs.first().is_some_and(responds)
-            && self.dirs.iter().any(|dir| dir.hosted.is_some() && responds(dir));
         let image = self.monitor.metadata.image();
         let registered = image.cluster.broker(config.node_id).map(|it| &it.log_dirs);
-        let is_known_as_failed = |dir: &Watched| {
-            let both = registered.zip(dir.hosted.as_ref());
-            both.is_some_and(|(online, dir)| !online.is_empty() && !online.contains(&dir.id()))
+        let state = |dir: &Watched| DiskState {
+            stalled: dir.stalled_ticks(),
+            has_replicas: dir.hosted.is_some(),
+            is_failed: dir.is_failed(),
+            is_known_as_failed: (registered.zip(dir.hosted.as_ref()))
+                .is_some_and(|(online, dir)| !online.is_empty() && !online.contains(&dir.id())),
         };
-        let mut cause = None;
-        for dir in &mut self.dirs {
-            if dir.stalled_ticks() < TIMEOUT_TICKS || is_known_as_failed(dir) {
-                continue;
-            }
-            if has_spare {
-                dir.fail(config.disks.hang_timeout);
-            }
-            // The failure has had no effect in time: the thread that applies metadata may hang on the same disk.
-            if !has_spare || dir.stalled_ticks() >= 2 * TIMEOUT_TICKS {
-                cause = Some(dir.log_dir.clone());
-            }
+        let hangs = check_hangs(&self.dirs.iter().map(state).collect::<Vec<_>>(), TIMEOUT_TICKS);
+        for index in hangs.to_fail {
+            self.dirs[index].fail(config.disks.hang_timeout);
         }
-        self.set_withdrawn(cause.as_deref());
+        self.set_withdrawn(hangs.withdraws.map(|index| &*self.dirs[index].log_dir));
     }
 
     fn set_withdrawn(&self, cause: Option<&LogDir>) {

@@ -551,7 +551,10 @@ fn who_begins_a_checkpoint_does_not_wait_for_it_and_little_never_waits_with_much
     let node = Journaling::new();
     let (dir, much) = (node.dir(), [7; LIMITS.huge_bytes as usize - 1024]);
     // The checkpoint will come soon after another.
-    dir.journal.state.lock().begin_checkpoint(steady_ms() + 3_600_000);
+    let mut state = dir.journal.state.lock();
+    state.begin_checkpoint(Vec::new(), steady_ms() + 3_600_000);
+    state.activity = Activity::Idle;
+    drop(state);
     // No file is synced until this goes.
     let turn = dir.syncing.lock();
     (0..BYTES / 4096).for_each(|_| node.append_to_all());

@@ -71,11 +71,11 @@ impl Replicas {
         future: &FutureReplica,
         work: &mut Work,
     ) -> Result<Option<Next>, MoveError> {
-        let copy = match work.copy.take() {
+        let copy = match work.log.copy.take() {
             Some(copy) => copy,
             None => LogCopy::begin(future.dir.log_dir(), &future.folder, partition.topic_id())?,
         };
-        let copy = work.copy.insert(copy);
+        let copy = work.log.copy.insert(copy);
         let seen = partition.with(|replica, _| Some((replica.log().to_copy()?, replica.log().size())));
         let Some((log, size)) = seen.flatten() else {
             return Ok(Some(Next::AfterRest));
@@ -163,7 +163,7 @@ impl Replicas {
             if !dir.is_failed() {
                 let discarded = dir.log_dir().discard_future(&future.folder);
                 let discarded = discarded.map(|path| self.upkeep.remove_later(dir.clone(), path, 0));
-                let is_noted = future.work.lock().noted.is_some();
+                let is_noted = future.work.lock().log.noted.is_some();
                 match discarded.and_then(|()| {
                     if is_noted {
                         dir.forget_offsets(name)

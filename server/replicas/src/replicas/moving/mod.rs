@@ -21,8 +21,9 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use model::{Offset, TopicPartition, Uuid};
+use node::moves::FutureLog;
 use parking_lot::{Condvar, Mutex};
-use storage::{Arrival, LogCopy, PartitionFolder};
+use storage::PartitionFolder;
 
 pub use asking::{FutureContent, MoveRefused};
 pub(super) use start::{held_elsewhere, settle};
@@ -92,11 +93,9 @@ struct FutureReplica {
 
 #[derive(Default)]
 struct Work {
-    copy: Option<LogCopy>,
+    log: FutureLog,
     /// How often in a row the log could not be read.
     failures: u32,
-    /// What the checkpoints of the directory say of it.
-    noted: Option<Arrival>,
 }
 
 /// When a move goes on.

@@ -1,22 +1,26 @@
-//! The moment in which a replica changes directories. It keeps its role, its watermark and all who wait for it: only its log
-//! gets other files. Appends wait meanwhile, reads go on, and the partition's lock is not held while a disk is waited for.
+//! Holds a replica's appends for the switch of [`node::moves`]. Reads go on meanwhile. Kafka:
+//! `Partition.maybeReplaceCurrentWithFutureReplica`.
 
 use std::io;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use broker_runtime::metrics::Metrics;
-use node::checkpoints;
 use node::checkpoints::Checkpointed as _;
-use storage::{Arrival, MoveError, Switch};
+use node::early_mark::EarlyMark;
+use node::moves::{MoveSource, MovingReplica, leave_source, sync_source};
+use node::truncation::ReplicaLock;
+use storage::{MoveError, Switch};
 
 use super::super::Replicas;
 use super::super::dir::{HostedDir, has_no_descriptor};
 use super::super::home::Hold;
+use super::super::journal::Locked;
 use super::super::partition::HostedPartition;
 use super::super::syncer::SyncNeed;
-use super::super::waiting::{Wakes, wake};
+use super::super::waiting::{HostedReplica, ProduceToken, Wakes, WatchToken, wake};
 use super::{FutureReplica, Move, Next, REST, Work};
 
 /// For how long a switch that is decided waits for a descriptor.
@@ -53,17 +57,27 @@ impl Replicas {
         work: &mut Work,
     ) -> Result<Next, MoveError> {
         let partition = &it.partition;
-        let source = partition.dir();
-        // All that can be done before appends wait.
-        note_arrival(partition, future, work)?;
+        let (name, source, mut woken) = (partition.topic_partition(), partition.dir(), Wakes::new());
+        let dirs = (&**source.log_dir(), &**future.dir.log_dir());
+        // As much as possible is done before appends wait.
+        work.log
+            .note_arrival(&mut Locked(partition, &mut woken), name, dirs)?;
         if let Some(next) = self.copy_some(partition, future, work)? {
             return Ok(next);
         }
-        let mut switch = Switch::new(source.log_dir(), future.dir.log_dir(), &future.folder);
-        let mut woken = Wakes::new();
+        let mut switch = Switch::new(dirs.0, dirs.1, &future.folder);
         let held = hold_synced(partition, &mut woken);
         let began = Instant::now();
-        let switched = held.map(|hold| change_over(partition, future, work, &mut switch, hold, &mut woken));
+        let switched = held.map(|hold| {
+            let mut held = Held {
+                partition,
+                hold,
+                target: &future.dir,
+                woken: &mut woken,
+                began,
+            };
+            work.log.switch(&mut held, name, dirs, &mut switch)
+        });
         let held_ms = began.elapsed().as_millis();
         wake(woken);
         partition.tell_leader();
@@ -77,32 +91,17 @@ impl Replicas {
                 self.announce(partition, None);
                 Metrics::add(&self.metrics.log_dir_moves.completed, 1);
                 tracing::info!(
-                    "{}: moved from log directory {} to {}; appends were paused for {held_ms} ms",
-                    partition.topic_partition(),
+                    "{name}: moved from log directory {} to {}; appends were paused for {held_ms} ms",
                     source.log_dir().path().display(),
                     future.dir.log_dir().path().display()
                 );
-                self.leave_source(partition, source, switch);
+                if let Err(error) = leave_source(switch, &mut Source(self, source, partition)) {
+                    source.write_failed(name, &error);
+                }
             }
         }
         it.take_wanted(future);
         Ok(Next::Now)
-    }
-
-    /// Has the old directory forget the replica.
-    fn leave_source(&self, partition: &HostedPartition, source: &Arc<HostedDir>, switch: Switch<'_>) {
-        let name = partition.topic_partition();
-        let released = match switch.release_source() {
-            Ok(path) => {
-                self.upkeep.remove_later(source.clone(), path, 0);
-                Ok(())
-            }
-            Err(MoveError::Source(error) | MoveError::Target(error)) => Err(error),
-        };
-        let voided = source.void_in_journal(&[partition.journal_key()]);
-        if let Err(error) = voided.and(source.forget_offsets(name)).and(released) {
-            source.write_failed(name, &error);
-        }
     }
 
     /// A disk has failed between the two names. Both folders are whole and stay; a start completes the switch.
@@ -126,94 +125,78 @@ impl Replicas {
     }
 }
 
-fn went_offline() -> MoveError {
-    MoveError::Source(io::Error::other("the replica is being truncated or is offline"))
-}
-
-/// Has the checkpoints of the new directory say what a start needs of the log. What lags behind does no harm, so that they are
-/// not written again for each record.
-fn note_arrival(
-    partition: &HostedPartition,
-    future: &FutureReplica,
-    work: &mut Work,
-) -> Result<(), MoveError> {
-    let name = partition.topic_partition();
-    let compacted_upto = partition.dir().log_dir().compacted_upto(name);
-    let now = partition.with(|replica, _| checkpoints::arrival(replica, compacted_upto));
-    let now = now.ok_or_else(went_offline)?;
-    let before = work.noted.unwrap_or(now);
-    let arrival = Arrival {
-        recovery_point: now.recovery_point.min(before.recovery_point),
-        high_watermark: now.high_watermark.min(before.high_watermark),
-        ..now
-    };
-    work.noted = Some(arrival);
-    (future.dir.log_dir().note_arrival(name, arrival)).map_err(MoveError::Target)
-}
-
-/// Holds a log and makes its files durable, so that the journal of its directory has nothing that they lack. `None` where that
-/// is not possible now. Both in one turn to sync: no checkpoint of the journal passes over the log before.
+/// Holds a log and syncs it; `None` if that is not possible now. Both under one lock, so that no journal checkpoint skips the log.
 fn hold_synced<'p>(partition: &'p HostedPartition, woken: &mut Wakes) -> Option<Hold<'p>> {
     let source = partition.dir();
     let _turn = source.syncing.lock();
     let hold = partition.home.try_hold().filter(|_| !source.is_failed())?;
-    let Some(unsynced) = partition.with_wakes(woken, |replica, _| replica.log().dirty())? else {
+    let Err(error) = sync_source(&mut Locked(partition, woken))? else {
         return Some(hold);
     };
-    if let Err(error) = unsynced.sync() {
-        drop(hold);
-        match has_no_descriptor(&error) {
-            true => source.no_descriptor("sync", &error),
-            false => source.fail(&format!("fsync: {error}")),
-        }
-        return None;
+    drop(hold);
+    match has_no_descriptor(&error) {
+        true => source.no_descriptor("sync", &error),
+        false => source.fail(&format!("fsync: {error}")),
     }
-    partition.with_wakes(woken, |replica, woken| replica.synced(&unsynced, woken));
-    Some(hold)
+    None
 }
 
-/// Copies the rest, exchanges the names, and has the log go on in the new folder. The hold ends with this.
-fn change_over(
-    partition: &Arc<HostedPartition>,
-    future: &FutureReplica,
-    work: &mut Work,
-    switch: &mut Switch<'_>,
-    hold: Hold<'_>,
-    woken: &mut Wakes,
-) -> Result<(), MoveError> {
-    let (name, source, target) = (partition.topic_partition(), partition.dir(), &future.dir);
-    let log = partition.with_wakes(woken, |replica, _| replica.log().to_copy());
-    let (Some(log), Some(copy)) = (log.flatten(), work.copy.as_mut()) else {
-        return Err(went_offline());
-    };
-    let whole = copy.finish(&log)?;
-    note_arrival(partition, future, work)?;
-    let began = Instant::now();
-    while let Err(error) = switch.advance() {
-        let (MoveError::Source(cause) | MoveError::Target(cause)) = &error;
-        if !switch.is_decided() {
-            return Err(error);
-        }
-        if !has_no_descriptor(cause) || began.elapsed() > SHORTAGE_MAX {
-            partition.with_wakes(woken, |replica, woken| replica.go_offline(woken));
-            return Err(error);
-        }
-        std::thread::sleep(REST);
+/// A replica whose appends wait until this is dropped.
+struct Held<'a> {
+    partition: &'a Arc<HostedPartition>,
+    hold: Hold<'a>,
+    target: &'a Arc<HostedDir>,
+    woken: &'a mut Wakes,
+    began: Instant,
+}
+
+impl ReplicaLock for Held<'_> {
+    type Produce = ProduceToken;
+    type Fetch = WatchToken;
+
+    fn with<T>(&mut self, act: impl FnOnce(&mut HostedReplica, &mut Wakes) -> T) -> Option<T> {
+        self.partition.with_wakes(self.woken, act)
     }
-    let is_offline = partition.with_wakes(woken, |replica, woken| {
-        replica.move_to(whole, woken);
-        partition.early.lock().move_with(replica.log());
-        hold.move_to(target);
-        replica.is_offline()
-    });
-    target.join_quietly(partition, woken);
-    source.leave(name);
-    target.log_dir().forget_arrival(name);
-    if is_offline == Some(true) {
-        // The old directory failed at the last moment, and the controller does not have the replica there.
-        target.broken.lock().push(partition.key());
-        target.tell_news();
+}
+
+impl MovingReplica for Held<'_> {
+    fn retry(&mut self, error: &io::Error) -> bool {
+        let retries = has_no_descriptor(error) && self.began.elapsed() <= SHORTAGE_MAX;
+        if retries {
+            std::thread::sleep(REST);
+        }
+        retries
     }
-    drop(hold);
-    Ok(())
+
+    fn relocate(&mut self, act: impl FnOnce(&mut HostedReplica, &mut EarlyMark, &mut Wakes)) {
+        let (partition, source) = (self.partition, self.partition.dir());
+        let is_offline = partition.with_wakes(self.woken, |replica, woken| {
+            act(replica, &mut partition.early.lock(), woken);
+            self.hold.move_to(self.target);
+            replica.is_offline()
+        });
+        self.target.join_quietly(partition, self.woken);
+        source.leave(partition.topic_partition());
+        if is_offline == Some(true) {
+            // The old directory failed at the last moment, and the controller does not have the replica there.
+            self.target.broken.lock().push(partition.key());
+            self.target.tell_news();
+        }
+    }
+}
+
+struct Source<'a>(&'a Replicas, &'a Arc<HostedDir>, &'a HostedPartition);
+
+impl MoveSource for Source<'_> {
+    fn remove(&mut self, path: PathBuf) {
+        self.0.upkeep.remove_later(self.1.clone(), path, 0);
+    }
+
+    fn void_in_journal(&mut self) -> io::Result<()> {
+        self.1.void_in_journal(&[self.2.journal_key()])
+    }
+
+    fn forget_offsets(&mut self) -> io::Result<()> {
+        self.1.forget_offsets(self.2.topic_partition())
+    }
 }

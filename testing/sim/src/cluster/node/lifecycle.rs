@@ -7,6 +7,7 @@ use metadata::image::{ELR_VERSION, LevelRange, REPLICATION, supported_features};
 use metadata::{Delta, Image};
 use model::{BrokerEpoch, BrokerId, Uuid};
 use node::PartitionKey;
+use node::directories::{DiskState, begin_serving, check_hangs};
 use node::kept::{Kept, OpenedDir};
 use node::lifecycle::{
     BrokerState, Command, Exit, Intent, Lifecycle, Outcome, RETRY_MS, has_registration, is_fatal,
@@ -24,8 +25,8 @@ use crate::violation::{Halt, halt};
 
 /// `broker.heartbeat.interval.ms`.
 const HEARTBEAT_MS: i64 = 500;
-/// A broker whose sync has taken this long asks to be fenced.
-const HANG_MS: i64 = 3_500;
+/// `log.dir.hang.timeout.ms`.
+const HANG_MS: u32 = 3_500;
 
 /// How far a process has come.
 pub(super) enum Stage {
@@ -82,11 +83,22 @@ impl BrokerState for Broker<'_> {
     }
 
     fn is_withdrawn(&self) -> bool {
-        self.is_stalled
-            || self
-                .logs
-                .syncing_since_ms()
-                .is_some_and(|since_ms| self.now_ms - since_ms > HANG_MS)
+        // All disks of a machine hang together.
+        let stalled_ms = self
+            .logs
+            .syncing_since_ms()
+            .map_or(0, |since_ms| self.now_ms - since_ms);
+        let disks = DiskState {
+            stalled: if self.is_stalled {
+                HANG_MS
+            } else {
+                u32::try_from(stalled_ms).unwrap_or(0)
+            },
+            has_replicas: true,
+            is_failed: false,
+            is_known_as_failed: false,
+        };
+        check_hangs(&[disks], HANG_MS).withdraws.is_some()
     }
 
     fn working_dirs(&self) -> Vec<Uuid> {
@@ -128,6 +140,7 @@ impl Node {
                     kept = Kept::default();
                 }
                 for dir in &dirs {
+                    kept.doubtful.extend(dir.log_dir.lacking().map_err(halt)?);
                     let registered = self.image.cluster.broker(self.id);
                     dir.note_incarnation(self.incarnation_id, registered)
                         .map_err(halt)?;
@@ -138,7 +151,7 @@ impl Node {
             }
             Stage::Registered(epoch) if has_registration(&self.image, self.id, epoch) => {
                 for (_, dir) in self.logs.dirs() {
-                    dir.log_dir.note_lives(Some(epoch), None).map_err(halt)?;
+                    begin_serving(&dir.log_dir, Some(epoch)).map_err(halt)?;
                 }
                 self.epoch = Some(epoch);
                 let lifecycle = Lifecycle::new(self.id, epoch, HEARTBEAT_MS, now_ms);
@@ -296,8 +309,8 @@ impl Node {
             return true;
         };
         lifecycle
-            .session_start_ms()
-            .is_none_or(|start_ms| start_ms + SESSION_MS <= now_ms)
+            .session_end_ms(SESSION_MS)
+            .is_none_or(|end_ms| end_ms <= now_ms)
     }
 
     /// The watchdog finds a disk stalled for so long.

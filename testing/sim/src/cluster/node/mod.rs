@@ -274,10 +274,7 @@ impl Node {
             (Flight::Report(leader, report), answer) => self.reported(leader, &report, answer),
             (Flight::Enlist(enlisting), answer) => self.enlisted(*enlisting, answer, now_ms),
             (Flight::Marker(id, partition), answer) => self.marked(&id, partition, answer, now_ms),
-            (Flight::Initialize(chore, id), answer) => self.initialized(chore, id, answer, now_ms),
-            (Flight::State(key, led_in, write), answer) => {
-                self.kept_state((&key, led_in), write, answer, now_ms)
-            }
+            (Flight::State(number, id), answer) => self.state_answered(number, id, answer, now_ms),
             (Flight::Client | Flight::Batch(_), _) => {}
         }
         self.settle(now_ms)

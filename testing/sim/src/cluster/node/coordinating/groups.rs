@@ -4,17 +4,18 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use coordinator::{
-    Catalog, FetchOffsets, FetchedTopic, GroupConfig, GroupShard, Happening, Machine, Now, PartitionId,
-    Setback, ShareKey, ShareStateError, StateRequest, Step, StreamsSettings, Timing, TopicShape,
+    Catalog, FetchOffsets, FetchedTopic, GroupConfig, GroupShard, Happening, Machine, Now, StateRequest,
+    Step, StreamsSettings, Timing, TopicShape,
 };
 use metadata::Image;
-use model::{LeaderEpoch, SHARE_GROUP_STATE, Uuid};
+use model::{LeaderEpoch, Uuid};
+use planted::Plant;
 
-use super::super::{Answer, Flight, Moment, Node, Order, Question, Ticket};
-use super::{Chore, PAUSE_MS, Token, WRITE_TIMEOUT_MS};
+use super::super::{Answer, Moment, Node, Order, Ticket};
+use super::persister::Sender;
+use super::{Token, WRITE_TIMEOUT_MS};
 use crate::cluster::clients::{BEAT_MS, CHANGELOG, INPUT, SESSION_MS};
 use crate::cluster::messages::OfGroup;
-use planted::Plant;
 
 const TIMING: Timing = Timing {
     session_timeout_ms: SESSION_MS,
@@ -148,10 +149,17 @@ impl Node {
                 (Token::Ticket(ticket), answer) => {
                     self.answer(ticket, Answer::Group(epoch, Box::new(answer)))
                 }
-                (Token::Errand, coordinator::Answer::Errand(Ok(Some(errand)))) => {
-                    let own = &mut self.coordinators;
-                    let chore = Chore::new(&mut own.last_chore, errand.initialize.keys().copied().collect());
-                    own.errand = Some((errand, chore, BTreeMap::new()));
+                (Token::Persister, coordinator::Answer::Errand(Ok(Some(request)))) => {
+                    let (state_epoch, as_of) = (request.state_epoch, request.group_log_end);
+                    let asked = request.initialize.iter().map(|(id, &start_offset)| {
+                        let initialize = StateRequest::Initialize {
+                            state_epoch,
+                            start_offset,
+                        };
+                        (*id, StateRequest::AsOf(as_of, initialize.into()))
+                    });
+                    let asked = asked.collect();
+                    self.persist(Sender::Group(request), asked, now_ms);
                 }
                 _ => {}
             }
@@ -165,7 +173,7 @@ impl Node {
                 }
                 Happening::ErrandDue => {
                     seat.decide(logs, now_ms, |shard, now| {
-                        shard.share_errand(now, group, Token::Errand)
+                        shard.share_errand(now, group, Token::Persister)
                     });
                 }
                 Happening::PlanningDue => {
@@ -184,67 +192,5 @@ impl Node {
                 _ => {}
             }
         }
-    }
-
-    /// Has the state of share partitions begun, for as long as their group wants that, and then tells the group.
-    pub(super) fn run_errand(&mut self, now_ms: i64) {
-        let is_due = |(_, chore, _): &mut (_, Chore, _)| chore.due_ms().is_some_and(|due| due <= now_ms);
-        let Some((errand, mut chore, setbacks)) = self.coordinators.errand.take_if(is_due) else {
-            return;
-        };
-        let seat = &mut self.coordinators.groups;
-        if !seat.serving().is_some_and(|(shard, _)| shard.awaits(&errand)) {
-            return;
-        }
-        if chore.left.is_empty() {
-            seat.decide(&mut self.logs, now_ms, |shard, now| {
-                shard.share_errand_done(now, &errand, &setbacks, Token::Nobody)
-            });
-            return;
-        }
-        let left = errand
-            .initialize
-            .iter()
-            .filter(|(id, _)| chore.left.contains(*id));
-        for (&(topic, partition), &start_offset) in left {
-            let Some((leader, _)) = self.leader_of(SHARE_GROUP_STATE, 0) else {
-                chore.not_before_ms = now_ms + PAUSE_MS;
-                continue;
-            };
-            let key = ShareKey {
-                group: errand.group.clone(),
-                topic,
-                partition,
-            };
-            let request = StateRequest::Initialize {
-                state_epoch: errand.state_epoch,
-                start_offset,
-            };
-            let flight = Flight::Initialize(chore.number, (topic, partition));
-            self.orders
-                .push(Order::Ask(leader, flight, Question::State(key, request)));
-            chore.asking += 1;
-        }
-        self.coordinators.errand = Some((errand, chore, setbacks));
-    }
-
-    /// The share coordinator has answered about a part of an errand.
-    pub(in super::super) fn initialized(
-        &mut self,
-        number: u64,
-        id: PartitionId,
-        answer: Option<Answer>,
-        now_ms: i64,
-    ) {
-        let errand = self.coordinators.errand.as_mut();
-        let Some((_, chore, setbacks)) = errand.filter(|(_, chore, _)| chore.number == number) else {
-            return;
-        };
-        let is_fenced = matches!(answer, Some(Answer::State(Err(ShareStateError::FencedState))));
-        if is_fenced {
-            setbacks.insert(id, Setback::Fenced);
-        }
-        let is_done = is_fenced || matches!(answer, Some(Answer::State(Ok(_))));
-        chore.heard(is_done.then_some(&id), now_ms);
     }
 }

@@ -5,23 +5,23 @@
 
 mod groups;
 mod hosted_shard;
+mod persister;
 mod sharing;
 mod transactions;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use coordinator::{Admissions, Errand, GroupShard, PartitionId, Setback, ShareShard, TransactionShard};
+use coordinator::{Admissions, GroupShard, ShareShard, TransactionShard};
 use model::{BrokerId, CONSUMER_OFFSETS, LeaderEpoch, SHARE_GROUP_STATE, TRANSACTION_STATE, TopicPartition};
 use node::markers::{AttemptId, MarkerWriter};
 use storage::JournalKey;
 
 use self::hosted_shard::HostedShard;
+use self::persister::Persisting;
 use self::sharing::Shared;
 use super::{Alarm, Answer, Moment, Node, Order, Ticket};
 use crate::violation::Halt;
 
-/// After an attempt that failed, and may go well the next time.
-const PAUSE_MS: i64 = 100;
 /// For how long a request waits for its records: less than its client does, so that it hears of that.
 const WRITE_TIMEOUT_MS: i32 = 1_000;
 
@@ -32,47 +32,11 @@ enum Token {
     Ticket(Ticket),
     /// The marker writer.
     Completion(AttemptId),
-    /// This node, which fetches an errand.
-    Errand,
+    /// The persister, which fetches a share group's request.
+    Persister,
     /// The witness.
     Look,
     Nobody,
-}
-
-/// Something that others are asked for, part by part, until all of it is done.
-struct Chore {
-    /// Answers that are meant for an earlier one do not count.
-    number: u64,
-    left: BTreeSet<PartitionId>,
-    /// Questions under way.
-    asking: usize,
-    not_before_ms: i64,
-}
-
-impl Chore {
-    fn new(last: &mut u64, left: BTreeSet<PartitionId>) -> Chore {
-        *last += 1;
-        Chore {
-            number: *last,
-            left,
-            asking: 0,
-            not_before_ms: 0,
-        }
-    }
-
-    /// When it goes on; `None` while it waits for answers.
-    fn due_ms(&self) -> Option<i64> {
-        (self.asking == 0).then_some(self.not_before_ms)
-    }
-
-    /// A question has ended, with a part done or not.
-    fn heard(&mut self, done: Option<&PartitionId>, now_ms: i64) {
-        self.asking -= 1;
-        match done {
-            Some(part) => drop(self.left.remove(part)),
-            None => self.not_before_ms = now_ms + PAUSE_MS,
-        }
-    }
 }
 
 /// See the module.
@@ -85,10 +49,9 @@ pub(super) struct Coordinators {
     admissions: BTreeMap<TopicPartition, Admissions>,
     /// Each partition has a connection of its own, so that a request has one marker.
     markers: MarkerWriter<(usize, i32)>,
-    /// The state that the share group is having begun.
-    errand: Option<(Errand, Chore, BTreeMap<PartitionId, Setback>)>,
+    persisting: BTreeMap<u64, Persisting>,
+    last_persisting: u64,
     shared: BTreeMap<JournalKey, Shared>,
-    last_chore: u64,
     /// When the next alarm comes.
     alarm_at: Option<i64>,
 }
@@ -102,9 +65,9 @@ impl Coordinators {
             has_new_roles: false,
             admissions: BTreeMap::new(),
             markers: MarkerWriter::new(|topic, index| (topic.len(), index)),
-            errand: None,
+            persisting: BTreeMap::new(),
             shared: BTreeMap::new(),
-            last_chore: 0,
+            last_persisting: 0,
             alarm_at: None,
         }
     }
@@ -123,10 +86,10 @@ impl Coordinators {
             self.transactions.deadline,
             self.states.deadline,
             self.markers.next_deadline_ms(),
-            self.errand.as_ref().and_then(|(_, chore, _)| chore.due_ms()),
         ];
         let shared = self.shared.values().map(Shared::due_ms);
-        seats.into_iter().chain(shared).flatten().min()
+        let persisting = self.persisting.values().map(Persisting::due_ms);
+        seats.into_iter().chain(shared).chain(persisting).flatten().min()
     }
 }
 
@@ -150,8 +113,8 @@ impl Node {
         }
         loop {
             self.write_markers(now_ms);
-            self.run_errand(now_ms);
             self.keep_shares(now_ms);
+            self.run_persister(now_ms);
             if !self.coordinators.has_news() {
                 break;
             }

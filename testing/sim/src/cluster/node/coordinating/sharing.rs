@@ -1,19 +1,18 @@
-//! Drives [`SharePartition`] for the partitions that are led here, and passes requests to the share coordinator. There are no
-//! share sessions and no dead letters.
+//! Drives [`ShareLeader`] for the partitions that are led here. A member stands for its share session, and there are no dead letters.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use coordinator::{Catalog, ShareConfig, ShareKey, ShareStateError, StateRequest};
-use model::{LeaderEpoch, Offset, SHARE_GROUP_STATE};
-use node::share_state::{change, load};
-use planted::Plant;
+use coordinator::{Catalog, ShareConfig, ShareKey, ShareState, StateRequest};
+use model::{ErrorCode, LeaderEpoch, Offset};
+use node::share::{Command, Context, Outcome, SessionOrder, ShareLeader, epoch_starts};
 use replication::{Fetch, Isolation, Replica, Source};
-use share::{Acknowledgement, AcquireMode, Acquired, Ask, Content, Outline, Rules, SharePartition, WriteId};
+use share::{Acknowledgement, AcquireMode, Acquired, Ask, Content, Outline, Rules};
 use storage::{FirstBatch, JournalKey};
 
-use super::super::{Answer, Flight, Moment, Node, Order, Question, Ticket};
-use super::{PAUSE_MS, Token, WRITE_TIMEOUT_MS};
-use crate::cluster::clients::GROUP;
+use super::super::{Answer, Moment, Node, Order, Ticket};
+use super::persister::Sender;
+use super::{Token, WRITE_TIMEOUT_MS};
 
 /// No record is given up for having been delivered too often: each has to be acknowledged in the end.
 const RULES: Rules = Rules {
@@ -35,41 +34,29 @@ pub(super) fn config(catalog: Arc<dyn Catalog>) -> ShareConfig {
     }
 }
 
-/// A share partition under one leader.
+/// A share partition in one leader epoch.
 pub(super) struct Shared {
     led_in: LeaderEpoch,
-    /// With the epoch of its state, once that is read.
-    loaded: Option<(SharePartition, i32)>,
-    is_asking: bool,
-    not_before_ms: i64,
-    /// Acknowledgements, and the writes that they wait for.
-    awaited: Vec<(WriteId, Ticket)>,
+    leader: ShareLeader<Ticket, ErrorCode>,
+    sessions: Vec<Arc<str>>,
+    waits: Waits,
+}
+
+enum Waits {
+    /// For the requests with this number.
+    Persister(u64),
+    Backoff(i64),
+    Idle(i64),
 }
 
 impl Shared {
-    /// When it has something to ask of the coordinator.
+    /// When its next step is due.
     pub(super) fn due_ms(&self) -> Option<i64> {
-        match &self.loaded {
-            _ if self.is_asking => None,
-            Some((partition, _)) if !partition.has_unwritten() => {
-                Some(partition.next_expiry_ms()?.max(self.not_before_ms))
-            }
-            _ => Some(self.not_before_ms),
+        match self.waits {
+            Waits::Persister(_) => None,
+            Waits::Idle(_) if self.leader.woken.is_due => Some(0),
+            Waits::Backoff(until_ms) | Waits::Idle(until_ms) => Some(until_ms),
         }
-    }
-
-    /// What that is, and which write.
-    fn request(&mut self, now_ms: i64) -> Option<(Option<WriteId>, StateRequest)> {
-        let leader_epoch = self.led_in.0;
-        let Some((partition, state_epoch)) = &mut self.loaded else {
-            return Some((None, StateRequest::Read { leader_epoch }));
-        };
-        partition.catch_up(now_ms, &RULES);
-        let (id, write) = partition.begin_write()?;
-        Some((
-            Some(id),
-            StateRequest::Write(change(&write, *state_epoch, leader_epoch)),
-        ))
     }
 }
 
@@ -106,19 +93,31 @@ impl Node {
         let Some((replica, led_in)) = replica.and_then(|it| Some((it, it.leader_epoch()?))) else {
             return self.answer(ticket, Answer::Elsewhere);
         };
-        let shared = self.coordinators.shared.entry(key).or_insert(Shared {
+        let shared = self.coordinators.shared.entry(key).or_insert_with(|| Shared {
             led_in,
-            loaded: None,
-            is_asking: false,
-            not_before_ms: 0,
-            awaited: Vec::new(),
+            leader: ShareLeader::new(led_in),
+            sessions: Vec::new(),
+            waits: Waits::Idle(0),
         });
-        let loaded = shared.loaded.as_mut();
-        let acquired = loaded.and_then(|(partition, _)| acquire(partition, replica, member, now_ms));
+        let session = shared
+            .sessions
+            .iter()
+            .position(|it| *it == member)
+            .unwrap_or_else(|| {
+                shared.sessions.push(member.clone());
+                shared.leader.join(shared.sessions.len() as SessionOrder);
+                shared.sessions.len() - 1
+            });
+        let acquired = acquire(
+            &mut shared.leader,
+            replica,
+            (member, session as SessionOrder + 1),
+            now_ms,
+        );
         self.answer(ticket, Answer::Acquired(led_in, acquired.unwrap_or_default()));
     }
 
-    /// A member says what is to become of records. It is answered when the coordinator has that.
+    /// A member acknowledges records.
     pub(in super::super) fn acknowledge(
         &mut self,
         ticket: Ticket,
@@ -126,15 +125,16 @@ impl Node {
         said: &[Acknowledgement],
         now_ms: i64,
     ) {
-        let is_hasty = Plant::AcknowledgeBeforeDurable.is_planted();
-        let Some(shared) = self.coordinators.shared.get_mut(key) else {
+        let Some(Shared { leader, led_in, .. }) = self.coordinators.shared.get_mut(key) else {
             return self.answer(ticket, Answer::Elsewhere);
         };
-        let (led_in, loaded) = (shared.led_in, shared.loaded.as_mut());
-        match loaded.map(|(partition, _)| partition.acknowledge(now_ms, member, said, &RULES)) {
-            Some(Ok(Some(write))) if !is_hasty => shared.awaited.push((write, ticket)),
-            Some(Ok(_)) => self.confirm(ticket, led_in),
-            Some(Err(_)) | None => self.answer(ticket, Answer::Elsewhere),
+        match (
+            leader.acknowledge(now_ms, (member, ticket), said, &RULES),
+            *led_in,
+        ) {
+            (Some(Ok(true)), _) => {}
+            (Some(Ok(false)), led_in) => self.confirm(ticket, led_in),
+            (Some(Err(_)) | None, _) => self.answer(ticket, Answer::Elsewhere),
         }
     }
 
@@ -143,94 +143,88 @@ impl Node {
         self.orders.push(Order::Happened(Moment::Decided));
     }
 
-    /// Ends the share partitions of what is led no more; the others load, let locks run out, and write.
+    /// Steps the share partitions that are due, or whose log is no longer led here.
     pub(super) fn keep_shares(&mut self, now_ms: i64) {
-        if self.coordinators.shared.is_empty() {
-            return;
-        }
-        let mut all = std::mem::take(&mut self.coordinators.shared);
-        all.retain(|key, shared| {
+        let mut due = Vec::new();
+        for (key, shared) in &mut self.coordinators.shared {
             let hosted = self.logs.partitions.get(&key.topic_partition);
             if hosted.and_then(|it| it.replica.leader_epoch()) != Some(shared.led_in) {
-                for (_, ticket) in shared.awaited.drain(..) {
-                    self.answer(ticket, Answer::Elsewhere);
-                }
-                return false;
+                shared.leader.end(ErrorCode::NotLeaderOrFollower);
+            } else if shared.due_ms().is_none_or(|due_ms| now_ms < due_ms) {
+                continue;
             }
-            if shared.due_ms().is_none_or(|due| now_ms < due) {
-                return true;
-            }
-            let coordinator = self.leader_of(SHARE_GROUP_STATE, 0);
-            match coordinator.and_then(|(id, _)| Some((id, shared.request(now_ms)?))) {
-                Some((coordinator, (write, request))) => {
-                    let share = ShareKey {
-                        group: GROUP.into(),
-                        topic: key.topic_id,
-                        partition: key.topic_partition.partition,
-                    };
-                    let flight = Flight::State(key.clone(), shared.led_in, write);
-                    self.orders
-                        .push(Order::Ask(coordinator, flight, Question::State(share, request)));
-                    shared.is_asking = true;
-                }
-                None => shared.not_before_ms = now_ms + PAUSE_MS,
-            }
-            true
-        });
-        self.coordinators.shared = all;
+            due.push(key.clone());
+        }
+        due.iter()
+            .for_each(|key| self.step_share(key, Outcome::Done, now_ms));
     }
 
-    /// The share coordinator has answered a read, or a write.
-    pub(in super::super) fn kept_state(
+    /// The request of a share partition has its result.
+    pub(super) fn persisted(
         &mut self,
-        (key, led_in): (&JournalKey, LeaderEpoch),
-        write: Option<WriteId>,
-        answer: Option<Answer>,
+        key: &JournalKey,
+        result: Result<Arc<ShareState>, ErrorCode>,
         now_ms: i64,
     ) {
-        let Some(shared) = self
+        let is_write = self
             .coordinators
             .shared
-            .get_mut(key)
-            .filter(|it| it.led_in == led_in)
-        else {
+            .get(key)
+            .is_some_and(|it| it.leader.is_writing());
+        let outcome = match result {
+            Ok(_) if is_write => Outcome::Done,
+            Ok(state) => Outcome::Read(Arc::unwrap_or_clone(state)),
+            Err(code) => Outcome::Failed(code),
+        };
+        self.step_share(key, outcome, now_ms);
+    }
+
+    fn step_share(&mut self, key: &JournalKey, outcome: Outcome<ErrorCode>, now_ms: i64) {
+        let Some(mut shared) = self.coordinators.shared.remove(key) else {
             return;
         };
-        shared.is_asking = false;
-        let state = match answer {
-            Some(Answer::State(state)) => state,
-            _ => Err(ShareStateError::NotCoordinator),
+        if let Waits::Persister(number) = shared.waits {
+            self.coordinators.persisting.remove(&number);
+        }
+        let context = Context {
+            rules: &RULES,
+            has_sessions: true,
+            keeps_state: true,
         };
-        match (&mut shared.loaded, &state) {
-            (Some((partition, _)), Ok(_)) => partition.written(),
-            (Some((partition, _)), Err(_)) => partition.write_failed(),
-            (None, Ok(state)) => {
-                shared.loaded = Some((
-                    load(state, &RULES).unwrap_or_else(|| SharePartition::beginning_at(0)),
-                    state.state_epoch,
-                ))
-            }
-            (None, Err(_)) => {}
-        }
-        let is_fenced = matches!(
-            state,
-            Err(ShareStateError::FencedLeader | ShareStateError::FencedState)
-        );
-        if is_fenced {
-            shared.loaded = None;
-        }
-        if state.is_err() {
-            shared.not_before_ms = now_ms + PAUSE_MS;
-        }
-        let ended = shared
-            .awaited
-            .extract_if(.., |(id, _)| Some(*id) == write || is_fenced);
-        for (_, ticket) in ended.collect::<Vec<_>>() {
-            match state {
-                Ok(_) => self.confirm(ticket, led_in),
+        let command = match shared.leader.step(now_ms, outcome, context) {
+            Command::FindStart => shared.leader.step(now_ms, Outcome::Start(0), context),
+            command => command,
+        };
+        let woken = std::mem::take(&mut shared.leader.woken);
+        for (ticket, result) in woken.acknowledged {
+            match result {
+                Ok(()) => self.confirm(ticket, shared.led_in),
                 Err(_) => self.answer(ticket, Answer::Elsewhere),
             }
         }
+        let log = self
+            .logs
+            .partitions
+            .get(&key.topic_partition)
+            .map(|it| it.replica.log().reader());
+        let mut send = |request| {
+            let asked = BTreeMap::from([((key.topic_id, key.topic_partition.partition), request)]);
+            Waits::Persister(self.persist(Sender::Leader(key.clone()), asked, now_ms))
+        };
+        shared.waits = match (command, log) {
+            (Command::Read, Some(log)) => send(StateRequest::TakeOver {
+                leader_epoch: shared.led_in.0,
+                epoch_starts: epoch_starts(log.epoch_starts()),
+            }),
+            (Command::Write(change, as_of), _) => {
+                send(StateRequest::AsOf(as_of, StateRequest::Write(change).into()))
+            }
+            (Command::Backoff(pause_ms), _) => Waits::Backoff(now_ms + pause_ms),
+            // A session that joined during a read needs another.
+            (Command::Idle(until_ms), _) => Waits::Idle(if woken.is_due { now_ms } else { until_ms }),
+            (Command::Read | Command::FindStart | Command::End, _) => return,
+        };
+        self.coordinators.shared.insert(key.clone(), shared);
     }
 
     /// Whether the share group is done with all that a partition has, if that is led here.
@@ -247,20 +241,20 @@ impl Node {
             .coordinators
             .shared
             .get(key)
-            .and_then(|it| it.loaded.as_ref());
-        let start = loaded.map_or(0, |(partition, _)| partition.figures().start_offset);
+            .and_then(|it| it.leader.serving());
+        let start = loaded.map_or(0, |partition| partition.figures().start_offset);
         Offset(start).max(log.log_start_offset()) == log.log_end_offset()
     }
 }
 
 /// Gives a member what is free among the records of committed transactions, and those of none.
 fn acquire(
-    partition: &mut SharePartition,
+    leader: &mut ShareLeader<Ticket, ErrorCode>,
     replica: &Replica<u64, u64>,
-    member: Arc<str>,
+    (member, session): (Arc<str>, SessionOrder),
     now_ms: i64,
 ) -> Option<Vec<Acquired>> {
-    let (wanted, log) = (partition.wanted(RECORDS, &RULES)?, replica.log());
+    let (wanted, log) = (leader.wanted(session, RECORDS, &RULES).ok()??, replica.log());
     let plan = replica.plan_fetch(&Fetch {
         offset: Offset(wanted.start).clamp(log.log_start_offset(), log.log_end_offset()),
         max_bytes: 1 << 16,
@@ -286,5 +280,7 @@ fn acquire(
         mode: AcquireMode::BatchOptimized,
         batch_size: 8,
     };
-    Some(partition.acquire(now_ms, &ask, (wanted.start, &batches), &RULES))
+    leader
+        .acquire(now_ms, &ask, (wanted.start, &batches), &RULES)
+        .ok()
 }

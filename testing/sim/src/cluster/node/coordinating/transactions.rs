@@ -72,7 +72,7 @@ impl Node {
             match token {
                 Token::Ticket(ticket) => self.answer(ticket, Answer::Transaction(epoch, answer)),
                 Token::Completion(id) => self.coordinators.markers.completed(&id, Some(&answer), now_ms),
-                Token::Errand | Token::Look | Token::Nobody => {}
+                Token::Persister | Token::Look | Token::Nobody => {}
             }
         }
         for event in std::mem::take(&mut self.coordinators.transactions.events) {

@@ -3,12 +3,15 @@
 use metadata::Image;
 use metadata::image::Partition;
 use model::{BrokerEpoch, BrokerId, Offset, Uuid};
-use node::directories::{Command, DirOutages, DirSlot, Found, Timing, Waiting, assigned_dir, has_lost_dir};
+use node::directories::{
+    Command, DirOutages, DirSlot, Found, Timing, Waiting, assigned_dir, begin_serving, has_lost_dir,
+    is_adopted, is_recreated, note_losses,
+};
 use node::{PartitionKey, partition_in};
 use storage::{Shutdown, SimDisk};
 
 use super::syncing::Dir;
-use super::{Logs, Partitions};
+use super::{DirReplicas, Logs, Partitions};
 use crate::report::Moment;
 use crate::violation::{Halt, halt};
 
@@ -169,6 +172,12 @@ impl Logs {
                 "a directory has returned with a shorter log: {loss:?}"
             )));
         }
+        let recovered = DirReplicas {
+            dir: dir.opened.log_dir.clone(),
+            slot: index,
+            partitions: &logs,
+        };
+        note_losses(&recovered, &losses.unwrap_or_default()).map_err(halt)?;
         (slot.recovered, slot.is_given_up) = (Some((dir, logs)), false);
         Ok(())
     }
@@ -187,17 +196,15 @@ impl Logs {
             return Ok(());
         };
         let (id, log_dir) = (dir.opened.directory_id, dir.opened.log_dir.clone());
-        log_dir.note_lives(epoch, None).map_err(halt)?;
+        begin_serving(&log_dir, epoch).map_err(halt)?;
         slot.ids.push(id);
         slot.dir = Some(dir);
         slot.outages.online(now_ms);
         let broker = self.broker;
         self.offline
-            .retain(|key, _| partition_in(image, *key).and_then(|it| it.directory_of(broker)) != Some(id));
+            .retain(|key, _| !is_recreated(image, broker, *key, id));
         for (tp, hosted) in logs {
-            // The metadata may have changed since the logs were opened.
-            let is_replica = partition_in(image, hosted.key).is_some_and(|it| it.replicas.contains(&broker));
-            if is_replica && !self.partitions.contains_key(&tp) {
+            if is_adopted(image, broker, hosted.key, || self.partitions.contains_key(&tp)) {
                 self.offline.remove(&hosted.key);
                 self.partitions.insert(tp, hosted);
             } else {

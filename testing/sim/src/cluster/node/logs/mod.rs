@@ -13,7 +13,7 @@ use metadata::image::{Partition, Topic};
 use model::{BrokerEpoch, BrokerId, CLUSTER_METADATA, Offset, TopicPartition, Uuid};
 use node::PartitionKey;
 use node::checkpoints::{Checkpoint, Checkpointed, finish_close, finish_deletion};
-use node::directories::{DirSlot as _, Doubts, assigned_dir, has_lost_dir, may_rebuild, superseded};
+use node::directories::{DirSlot as _, Doubts, Placement, superseded};
 use node::early_mark::EarlyMark;
 use node::kept::OpenedDir;
 use node::recovery::{Fate, Recovery, expected_replica};
@@ -311,18 +311,18 @@ impl Logs {
 
     /// The directory for a new log.
     fn slot_for(&mut self, key: PartitionKey, partition: &Partition) -> Option<usize> {
-        let is_rebuilt = has_lost_dir(&self.slots, partition, self.broker)
-            && may_rebuild(partition, self.broker, || false)
-            && self.doubts.may_serve(key, partition);
-        self.happened.extend(is_rebuilt.then_some(Moment::Rebuilt));
+        let placement = self.doubts.place(key, partition, &self.slots, || false);
+        self.happened
+            .extend((placement == Placement::Rebuild).then_some(Moment::Rebuilt));
         let members = |slot: &usize| self.partitions.values().filter(|it| it.slot == *slot).count();
-        match assigned_dir(partition, self.broker).filter(|_| !is_rebuilt) {
-            _ if self.offline.contains_key(&key) && !is_rebuilt => None,
-            Some(id) => self
+        match placement {
+            Placement::Wait => None,
+            Placement::Any | Placement::In(_) if self.offline.contains_key(&key) => None,
+            Placement::Any | Placement::Rebuild => self.dirs().map(|(slot, _)| slot).min_by_key(members),
+            Placement::In(id) => self
                 .dirs()
                 .find(|(_, dir)| dir.directory_id == id)
                 .map(|(slot, _)| slot),
-            None => self.dirs().map(|(slot, _)| slot).min_by_key(members),
         }
     }
 
@@ -343,11 +343,7 @@ impl Logs {
             drop(hosted.replica.into_log(&mut self.woken));
             let renamed = dir.rename_folder(&dir.partition_path(&tp), FolderKind::Deleted, self.unique());
             renamed.map_err(halt)?;
-            let void = || {
-                self.void_in_journal(slot, &key)
-                    .map_err(|Halt(why)| std::io::Error::other(why))
-            };
-            finish_deletion(&dir, void).map_err(halt)?;
+            finish_deletion(&dir, || self.void_in_journal(slot, &key)).map_err(halt)?;
         }
         Ok(keys)
     }

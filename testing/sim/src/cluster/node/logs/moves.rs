@@ -1,11 +1,18 @@
-//! Drives [`storage::LogCopy`] and [`storage::Switch`]: one replica at a time moves to the broker's other log directory.
+//! Drives [`node::moves`]: one replica at a time moves to the broker's other log directory.
+
+use std::io;
+use std::path::PathBuf;
 
 use metadata::Image;
-use node::checkpoints::{Checkpointed as _, arrival};
+use node::checkpoints::Checkpointed as _;
+use node::early_mark::EarlyMark;
+use node::moves::{FutureLog, MoveSource, MovingReplica, leave_source, sync_source};
+use node::truncation::ReplicaLock;
 use node::{PartitionKey, partition_in};
-use storage::{Assigned, FutureFate, LogCopy, LogDir, PartitionFolder, Switch, settle_moves};
+use replication::Replica;
+use storage::{Assigned, FutureFate, JournalKey, LogCopy, LogDir, PartitionFolder, Switch, settle_moves};
 
-use super::{Logs, find};
+use super::{Hosted, Logs, Wakes, find};
 use crate::report::Moment;
 use crate::violation::{Halt, halt};
 
@@ -106,38 +113,69 @@ impl Logs {
         }
     }
 
-    fn switch(&mut self, mut moving: Move) -> Result<(), Halt> {
+    fn switch(&mut self, moving: Move) -> Result<(), Halt> {
         self.drop_snapshots(moving.key);
-        let Some(slot) = self.get(moving.key).map(|hosted| hosted.slot) else {
+        let Some((slot, key)) = self.get(moving.key).map(|it| (it.slot, it.journal_key())) else {
             return Ok(());
         };
         let (source, target) = (self.log_dir(slot)?, self.log_dir(moving.target)?);
         let Some(hosted) = find(&mut self.partitions, moving.key) else {
             return Ok(());
         };
-        let (key, tp) = (hosted.journal_key(), &moving.future.topic_partition);
-        let replica = &mut hosted.replica;
-        if let Some(unsynced) = replica.log().dirty() {
-            unsynced.sync().map_err(halt)?;
-            replica.synced(&unsynced, &mut self.woken);
-            self.synced.push(moving.key);
-        }
-        let log = replica
-            .log()
-            .to_copy()
-            .ok_or_else(|| halt("the log went offline"))?;
-        let whole = moving.copy.finish(&log).map_err(halt)?;
-        let arrival = arrival(replica, source.compacted_upto(tp));
-        target.note_arrival(tp, arrival).map_err(halt)?;
+        let mut held = Held(hosted, &mut self.woken, moving.target);
+        sync_source(&mut held).transpose().map_err(halt)?;
         let mut switch = Switch::new(&source, &target, &moving.future);
-        switch.advance().map_err(halt)?;
-        replica.move_to(whole, &mut self.woken);
-        hosted.early.move_with(replica.log());
-        hosted.slot = moving.target;
-        target.forget_arrival(tp);
-        switch.release_source().map_err(halt)?;
+        let mut future = FutureLog {
+            copy: Some(moving.copy),
+            noted: None,
+        };
+        future
+            .switch(&mut held, &key.topic_partition, (&source, &target), &mut switch)
+            .map_err(halt)?;
+        self.synced.push(moving.key);
         self.happened.push(Moment::DirChanged);
-        self.void_in_journal(slot, &key)?;
-        self.checkpointed(slot)?.forget_offsets(tp).map_err(halt)
+        leave_source(switch, &mut Source(self, slot, &key)).map_err(halt)
+    }
+}
+
+/// A replica, and the index of its target directory.
+struct Held<'a>(&'a mut Hosted, &'a mut Wakes, usize);
+
+impl ReplicaLock for Held<'_> {
+    type Produce = u64;
+    type Fetch = u64;
+
+    fn with<T>(&mut self, act: impl FnOnce(&mut Replica<u64, u64>, &mut Wakes) -> T) -> Option<T> {
+        Some(act(&mut self.0.replica, self.1))
+    }
+}
+
+impl MovingReplica for Held<'_> {
+    fn retry(&mut self, _: &io::Error) -> bool {
+        false
+    }
+
+    fn relocate(&mut self, act: impl FnOnce(&mut Replica<u64, u64>, &mut EarlyMark, &mut Wakes)) {
+        act(&mut self.0.replica, &mut self.0.early, self.1);
+        self.0.slot = self.2;
+    }
+}
+
+struct Source<'a>(&'a mut Logs, usize, &'a JournalKey);
+
+impl MoveSource for Source<'_> {
+    /// The next startup does that.
+    fn remove(&mut self, _: PathBuf) {}
+
+    fn void_in_journal(&mut self) -> io::Result<()> {
+        self.0.void_in_journal(self.1, self.2)
+    }
+
+    fn forget_offsets(&mut self) -> io::Result<()> {
+        let dir = self
+            .0
+            .checkpointed(self.1)
+            .map_err(|Halt(why)| io::Error::other(why))?;
+        dir.forget_offsets(&self.2.topic_partition)
     }
 }

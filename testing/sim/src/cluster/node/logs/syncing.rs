@@ -9,7 +9,7 @@ use std::sync::Arc;
 use model::{BrokerId, Offset};
 use node::PartitionKey;
 use node::kept::OpenedDir;
-use node::sync::{Activity, DirLogs, JournalState, Limits, Round, Task, Wake, sync_files};
+use node::sync::{Activity, DirLogs, Flush, JournalState, Limits, Round, Task, Wake, sync_files};
 use node::truncation::{ReplicaLock, Truncated, Truncation, truncate};
 use planted::Plant;
 use replication::{CutRefused, Durability, Following, Replica};
@@ -34,8 +34,8 @@ pub(super) struct Dir {
     journal: JournalState<PartitionKey>,
     /// The round in progress, and when it began.
     round: Option<(Snapshot, i64)>,
-    /// What the checkpointer syncs, and whether that frees a journal file.
-    flush: Option<(Snapshot, bool)>,
+    /// The checkpointer's task, and its current activity once that has begun.
+    flush: Option<(Flush<PartitionKey>, Option<Snapshot>)>,
 }
 
 impl Dir {
@@ -192,7 +192,7 @@ impl Logs {
             let round = dir.round.as_mut().map(|(snapshot, _)| snapshot);
             for snapshot in round
                 .into_iter()
-                .chain(dir.flush.as_mut().map(|(snapshot, _)| snapshot))
+                .chain(dir.flush.as_mut().and_then(|(_, snapshot)| snapshot.as_mut()))
             {
                 snapshot.entry(key).and_modify(|unsynced| *unsynced = None);
             }
@@ -255,72 +255,82 @@ impl Logs {
             .for_each(|(dir, dirty)| dir.journal.to_flush.extend(dirty));
     }
 
-    /// Begins the checkpointer's next task if it is idle. Returns whether that needs [`Logs::end_flush`].
+    /// Begins the checkpointer's next activity if it is idle. Returns whether that needs [`Logs::end_flush`].
     pub(in super::super) fn begin_flush(&mut self, slot: usize, now_ms: i64) -> bool {
         let Some(dir) = self.slots.get_mut(slot).and_then(|slot| slot.dir.as_mut()) else {
             return false;
         };
-        let task = dir.flush.is_none().then(|| dir.journal.next_task());
-        let (keys, is_checkpoint): (Vec<PartitionKey>, bool) = match task.flatten() {
-            Some(Task::Checkpoint(keys)) => (
-                keys.iter()
-                    .map(|it| (it.topic_id, it.topic_partition.partition))
-                    .collect(),
-                true,
-            ),
-            Some(Task::Flush(keys)) => (keys, false),
-            Some(Task::Create) => {
-                let disk = &**dir.opened.log_dir.disk();
-                let journal = Journal::create(disk, Path::new(DIR), JOURNAL_BYTES, self.entropy.bits());
-                dir.journal.created(journal.ok(), now_ms);
-                return false;
-            }
-            None => return false,
+        let flush = match dir.flush.take_if(|(_, snapshot)| snapshot.is_none()) {
+            Some((flush, _)) => flush,
+            None => match dir.flush.is_none().then(|| dir.journal.next_task()).flatten() {
+                Some(Task::Checkpoint(keys)) => {
+                    let logs = keys.iter().map(|it| (it.topic_id, it.topic_partition.partition));
+                    dir.journal.begin_checkpoint(logs.collect(), now_ms)
+                }
+                Some(Task::Flush(flush)) => flush,
+                Some(Task::Create) => {
+                    let disk = &**dir.opened.log_dir.disk();
+                    let journal = Journal::create(disk, Path::new(DIR), JOURNAL_BYTES, self.entropy.bits());
+                    dir.journal.created(journal.ok(), now_ms);
+                    return false;
+                }
+                None => return false,
+            },
         };
-        dir.journal.activity = one_of(
-            &mut self.entropy,
-            [
-                Activity::WritingBack,
-                Activity::SyncingFiles,
-                Activity::SyncingFiles,
-            ],
-        );
-        let snapshot = self.snapshot(slot, |hosted| keys.contains(&hosted.key));
+        let snapshot = self.snapshot(slot, |hosted| flush.logs.contains(&hosted.key));
         self.dir(slot)
-            .map(|dir| dir.flush = Some((snapshot, is_checkpoint)))
+            .map(|dir| dir.flush = Some((flush, Some(snapshot))))
             .is_some()
     }
 
+    /// Ends that activity. Writing back makes nothing durable, so it only takes time.
     pub(in super::super) fn end_flush(&mut self, slot: usize) -> Result<(), Halt> {
-        let Some((snapshot, is_checkpoint)) = self.dir(slot).and_then(|dir| dir.flush.take()) else {
+        let begun = self
+            .dir(slot)
+            .and_then(|dir| dir.flush.take_if(|(_, snapshot)| snapshot.is_some()));
+        let Some((flush, Some(snapshot))) = begun else {
             return Ok(());
         };
         let keys: Vec<PartitionKey> = snapshot.keys().copied().collect();
         let Some((journal, mut members)) = self.members(slot, snapshot) else {
             return Ok(());
         };
-        if !(is_checkpoint && Plant::ReuseEarly.is_planted()) {
+        if journal.activity == Activity::SyncingFiles {
             sync_files(&mut members, &keys).map_err(halt)?;
         }
-        if is_checkpoint {
-            journal.checkpointed();
+        let is_offline = |key: &_| {
+            members
+                .partitions
+                .values()
+                .any(|it| it.key == *key && it.replica.is_offline())
+        };
+        journal
+            .advance(&flush, is_offline)
+            .map_err(|key| Halt(format!("{key:?} is offline")))?;
+        let is_unfinished = journal.activity != Activity::Idle;
+        if let Some(dir) = self.dir(slot).filter(|_| is_unfinished) {
+            dir.flush = Some((flush, None));
         }
-        journal.activity = Activity::Idle;
         Ok(())
     }
 
+    /// Lets the checkpointer take a step at once. Callers repeat that until the journal has room.
     fn await_checkpoint(&mut self, slot: usize) -> Result<(), Halt> {
         self.happened.push(Moment::JournalFull);
+        self.dir(slot)
+            .into_iter()
+            .for_each(|dir| dir.journal.await_checkpoint());
         // The time matters only for creating a journal.
         self.begin_flush(slot, 0);
         self.end_flush(slot)
     }
 
-    pub(super) fn void_in_journal(&mut self, slot: usize, key: &JournalKey) -> Result<(), Halt> {
+    pub(super) fn void_in_journal(&mut self, slot: usize, key: &JournalKey) -> io::Result<()> {
         while let Some(journal) = self.dir(slot).and_then(|dir| dir.journal.journal.as_mut())
-            && !journal.void(std::slice::from_ref(key)).map_err(halt)?
+            && !journal.void(std::slice::from_ref(key))?
         {
-            self.await_checkpoint(slot)?;
+            self.await_checkpoint(slot)
+                .map_err(|Halt(why)| io::Error::other(why))?;
         }
         Ok(())
     }

@@ -1,11 +1,13 @@
-//! Carries out what share groups have decided about their state, and reports back to them (`docs/design/share-groups.md`).
+//! Initializes and deletes the state of share partitions for their groups (`docs/design/share-groups.md`). Kafka:
+//! `GroupCoordinatorService.persisterInitialize`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_cluster::ClusterClient;
+use broker_cluster::refusal::Refusal;
 use broker_runtime::log_limit::LogLimit;
-use coordinator::{Answer, Errand, GroupError, GroupShard, Now, PartitionId, Setback, Step};
+use coordinator::{Answer, Errand, GroupError, GroupShard, Now, PartitionId, Step};
 use model::ErrorCode;
 use tokio::sync::oneshot;
 use wire::messages::delete_share_group_state::DeleteShareGroupStateRequest;
@@ -13,12 +15,12 @@ use wire::messages::initialize_share_group_state::InitializeShareGroupStateReque
 
 use super::groups::Groups;
 use super::kind::Waiter;
-use super::share_errands::{StateRefused, ask_all};
+use super::persister::ask_all;
 
 /// Every share group says so, again and again, while the share coordinator is not there.
-static SETBACKS: LogLimit = LogLimit::new();
+static FAILURES: LogLimit = LogLimit::new();
 
-/// Lets the shard of a group decide, and waits for its answer. On the thread of the errands: it may append.
+/// Lets the shard of a group decide, and waits for its answer. Runs on the persister's thread, since it may append.
 pub async fn ask_group(
     groups: &Groups,
     group: &str,
@@ -31,15 +33,15 @@ pub async fn ask_group(
     receiver.await.map_err(|_| ErrorCode::NotCoordinator)
 }
 
-/// A group has said that it has an errand. Whatever goes wrong here, it will say so again.
+/// A group has a persister request. If this fails, the group announces it again.
 pub(super) async fn fetch_and_carry_out(groups: Arc<Groups>, cluster: Arc<ClusterClient>, group: Arc<str>) {
     let fetched = ask_group(&groups, &group, |shard, now, waiter| {
         shard.share_errand(now, &group, waiter)
     });
-    if let Ok(Answer::Errand(Ok(Some(errand)))) = fetched.await
-        && let Ok(refused) = carry_out(&groups, &cluster, errand).await
-        && let Some(StateRefused { code, message }) = refused.values().next()
-        && let Some(left_out) = SETBACKS.permit()
+    if let Ok(Answer::Errand(Ok(Some(request)))) = fetched.await
+        && let Ok(refused) = carry_out(&groups, &cluster, request).await
+        && let Some(Refusal { code, message }) = refused.values().next()
+        && let Some(left_out) = FAILURES.permit()
     {
         let (partitions, why) = (refused.len(), message.as_deref().unwrap_or(code.name()));
         tracing::warn!(
@@ -49,47 +51,37 @@ pub(super) async fn fetch_and_carry_out(groups: Arc<Groups>, cluster: Arc<Cluste
     }
 }
 
-/// Does an errand, and yields the partitions for which that failed, once the group has written down the others.
+/// Sends a persister request. Returns the partitions that failed, once the group has recorded the others.
 pub async fn carry_out(
     groups: &Groups,
     cluster: &Arc<ClusterClient>,
-    errand: Errand,
-) -> Result<BTreeMap<PartitionId, StateRefused>, GroupError> {
-    let group = &errand.group;
+    request: Errand,
+) -> Result<BTreeMap<PartitionId, Refusal>, GroupError> {
+    let group = &request.group;
     // A coordinator that was replaced asks no more. What it has sent until then is known to be late by `group_log_end`.
-    let is_wanted = || groups.look(group, |shard, _| shard.awaits(&errand)) == Ok(true);
-    let to_delete = errand
+    let is_wanted = || groups.look(group, |shard, _| shard.awaits(&request)) == Ok(true);
+    let to_delete = request
         .delete
         .iter()
-        .map(|partition| (*partition, errand.group_log_end));
+        .map(|partition| (*partition, request.group_log_end));
     let mut told =
         ask_all::<DeleteShareGroupStateRequest>(cluster, group, to_delete.collect(), is_wanted).await;
-    let to_begin = errand
+    let to_begin = request
         .initialize
         .iter()
-        .map(|(partition, offset)| (*partition, (errand.state_epoch, *offset, errand.group_log_end)));
+        .map(|(partition, offset)| (*partition, (request.state_epoch, *offset, request.group_log_end)));
     let to_begin = to_begin.collect();
     told.extend(ask_all::<InitializeShareGroupStateRequest>(cluster, group, to_begin, is_wanted).await);
     let refused: BTreeMap<_, _> = told
         .into_iter()
         .filter_map(|(partition, it)| Some((partition, it.err()?)))
         .collect();
-    let setbacks: BTreeMap<_, _> = refused
-        .iter()
-        .map(|(partition, it)| (*partition, setback(it)))
-        .collect();
+    let failures = node::share::failures(&refused);
     let reported = ask_group(groups, group, |shard, now, waiter| {
-        shard.share_errand_done(now, &errand, &setbacks, waiter)
+        shard.share_errand_done(now, &request, &failures, waiter)
     });
     match reported.await {
         Ok(Answer::Errand(written)) => written.map(|_| refused),
         _ => Err(GroupError::NotCoordinator),
-    }
-}
-
-fn setback(refused: &StateRefused) -> Setback {
-    match refused.code {
-        ErrorCode::FencedStateEpoch => Setback::Fenced,
-        _ => Setback::Unanswered,
     }
 }

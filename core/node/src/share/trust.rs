@@ -1,27 +1,27 @@
-//! Whether the coordinator's state of a share partition is still the one that was loaded, and for whom that is sure.
+//! For which share sessions the stored state is known to be the one that was loaded. Kafka has no counterpart.
 //!
-//! A session that takes the partition up gets nothing until the state was read again after it came. It holds up nobody who was
-//! there before: sessions may come faster than reads end.
+//! A session that adds the partition gets nothing until the state was read again. It does not delay earlier sessions: new ones may
+//! arrive faster than reads complete.
 
-/// When a session has last taken up partitions, counted over all sessions of the broker.
-pub(crate) type Came = u64;
+/// When a session last added partitions, counted over all sessions of the broker.
+pub type SessionOrder = u64;
 
 /// See the module.
 #[derive(Debug, Default)]
 pub(super) struct Trust {
-    /// The last session that came.
-    newest: Came,
-    /// The last that had come when the read under way was begun.
-    asked: Came,
+    /// The last session that joined.
+    newest: SessionOrder,
+    /// The last that had joined when the current read began.
+    asked: SessionOrder,
     /// The same of the last read that agreed.
-    sure: Came,
-    /// The keeper itself wants a read. It says so between two.
+    sure: SessionOrder,
+    /// A read is wanted without a new session. Set between two reads.
     is_doubted: bool,
 }
 
 impl Trust {
-    pub(super) fn taken_up(&mut self, came: Came) {
-        self.newest = self.newest.max(came);
+    pub(super) fn join(&mut self, session: SessionOrder) {
+        self.newest = self.newest.max(session);
     }
 
     pub(super) fn doubt(&mut self) {
@@ -40,8 +40,8 @@ impl Trust {
     }
 
     /// Whether a session may be given records.
-    pub(super) fn serves(&self, came: Came) -> bool {
-        came.min(self.newest) <= self.sure
+    pub(super) fn serves(&self, session: SessionOrder) -> bool {
+        session.min(self.newest) <= self.sure
     }
 }
 
@@ -52,17 +52,17 @@ mod tests {
     #[test]
     fn a_session_that_is_opened_during_each_read_holds_up_nobody_else() {
         let mut trust = Trust::default();
-        trust.taken_up(1);
-        for came in 1..9 {
+        trust.join(1);
+        for session in 1..9 {
             assert!(trust.begin_read());
-            trust.taken_up(came + 1);
-            assert!(trust.serves(came - 1) && !trust.serves(came));
+            trust.join(session + 1);
+            assert!(trust.serves(session - 1) && !trust.serves(session));
             trust.confirm();
-            assert!(trust.serves(came) && !trust.serves(came + 1));
+            assert!(trust.serves(session) && !trust.serves(session + 1));
         }
         assert!(trust.begin_read());
         trust.confirm();
-        // Also one that has taken up other partitions since.
+        // Also one that has added other partitions since.
         assert!(trust.serves(20) && !trust.begin_read());
     }
 
