@@ -11,7 +11,7 @@ use metadata::image::Partition;
 use model::{BrokerId, LeaderEpoch};
 use replication::is_counted_on;
 
-use super::{DirSlot, Placement, assigned_dir, has_lost_dir, is_lost};
+use super::{DirSlot, Placement, assigned_dir, failed, has_lost_dir, is_lost};
 use crate::{PartitionKey, partition_in};
 
 /// The doubts of one broker.
@@ -58,21 +58,26 @@ impl Doubts {
     /// Without a leader it could be elected and discard the partition's records, so that needs `unclean.leader.election.enable`.
     pub fn place(
         &mut self,
+        image: &Image,
         key: PartitionKey,
-        partition: &Partition,
         slots: &[impl DirSlot],
         allows_unclean: impl FnOnce() -> bool,
     ) -> Placement {
-        let broker = self.broker;
+        let (broker, Some(partition)) = (self.broker, partition_in(image, key)) else {
+            return Placement::Wait;
+        };
         let may_rebuild = || {
             partition
                 .leader
                 .map_or_else(allows_unclean, |leader| leader != broker)
         };
+        // It may have been rebuilt already, in a directory that has failed since. A newer image tells.
+        let registered = image.cluster.broker(broker).map_or(&[][..], |it| &it.log_dirs);
+        let is_image_stale = || failed(slots).iter().any(|id| registered.contains(id));
         match assigned_dir(partition, broker) {
             None => Placement::Any,
             Some(id) if !is_lost(slots, id) => Placement::In(id),
-            Some(_) => match may_rebuild() && self.may_serve(key, partition) {
+            Some(_) => match !is_image_stale() && may_rebuild() && self.may_serve(key, partition) {
                 true => Placement::Rebuild,
                 false => Placement::Wait,
             },
@@ -107,13 +112,38 @@ impl Doubts {
 mod tests {
     use metadata::Delta;
     use model::Uuid;
-    use wire::internal::metadata_log::{PartitionRecord, TopicRecord};
+    use wire::internal::metadata_log::{PartitionRecord, RegisterBrokerRecord, TopicRecord};
 
     use super::*;
 
     const KEY: PartitionKey = (Uuid([1; 16]), 0);
 
-    fn image(isr: &[i32]) -> Image {
+    const LOST: Uuid = Uuid([2; 16]);
+    const SPARE: Uuid = Uuid([3; 16]);
+    const NEW: Uuid = Uuid([4; 16]);
+
+    /// The ids that it has held, and whether it is online.
+    struct Slot(&'static [Uuid], bool);
+
+    impl DirSlot for Slot {
+        fn ids(&self) -> impl Iterator<Item = Uuid> {
+            self.0.iter().copied()
+        }
+        fn is_online(&self) -> bool {
+            self.1
+        }
+        fn is_given_up(&self) -> bool {
+            false
+        }
+    }
+
+    /// Broker 1 has its replica in `LOST`.
+    fn image(isr: &[i32], log_dirs: &[Uuid]) -> Image {
+        let broker = RegisterBrokerRecord {
+            broker_id: 1,
+            log_dirs: log_dirs.to_vec(),
+            ..RegisterBrokerRecord::default()
+        };
         let topic = TopicRecord {
             name: "t".into(),
             topic_id: KEY.0,
@@ -122,12 +152,13 @@ mod tests {
             partition_id: 0,
             topic_id: KEY.0,
             replicas: vec![1, 2],
+            directories: vec![LOST, Uuid([9; 16])],
             isr: isr.to_vec(),
             leader: 2,
             ..PartitionRecord::default()
         };
         let mut image = Image::default();
-        for record in [topic.into(), partition.into()] {
+        for record in [broker.into(), topic.into(), partition.into()] {
             image.apply(&record, &mut Delta::default()).unwrap();
         }
         image
@@ -136,7 +167,8 @@ mod tests {
     // Found by the simulator: a later amendment took the rebuilt replica's eligibility, and an empty log was elected.
     #[test]
     fn a_replica_that_is_rebuilt_between_two_heartbeats_is_not_reported_again() {
-        let (in_sync, out_of_sync, mut doubts) = (image(&[1, 2]), image(&[2]), Doubts::new(BrokerId(1)));
+        let (in_sync, out_of_sync, mut doubts) =
+            (image(&[1, 2], &[]), image(&[2], &[]), Doubts::new(BrokerId(1)));
         assert!(!doubts.may_serve(KEY, partition_in(&in_sync, KEY).unwrap()));
         assert_eq!(doubts.open(&in_sync, |_| false), [KEY]);
         assert!(doubts.may_serve(KEY, partition_in(&out_of_sync, KEY).unwrap()));
@@ -144,5 +176,17 @@ mod tests {
 
         assert!(!doubts.may_serve(KEY, partition_in(&in_sync, KEY).unwrap()));
         assert_eq!(doubts.open(&in_sync, |_| true), []);
+    }
+
+    // Found by the simulator: the replica was rebuilt in `SPARE` and had rejoined the ISR, but the image did not show that yet.
+    #[test]
+    fn no_replica_is_rebuilt_by_an_image_from_before_a_directory_failure() {
+        let place = |registered: &[Uuid], is_spare_online| {
+            let slots = [Slot(&[LOST, NEW], true), Slot(&[SPARE], is_spare_online)];
+            Doubts::new(BrokerId(1)).place(&image(&[2], registered), KEY, &slots, || false)
+        };
+        assert_eq!(place(&[SPARE], true), Placement::Rebuild);
+        assert_eq!(place(&[SPARE], false), Placement::Wait);
+        assert_eq!(place(&[NEW], false), Placement::Rebuild);
     }
 }

@@ -10,7 +10,7 @@ use metadata::{Delta, Image};
 use model::{Offset, TopicPartition, Uuid};
 use node::affected;
 use node::checkpoints::{Checkpointed as _, finish_deletion};
-use node::directories::{Placement, assigned_dir, has_lost_dir};
+use node::directories::{Doubts, Placement, assigned_dir, has_lost_dir};
 use node::lifecycle::has_registration;
 use replication::RoleByImage;
 use storage::{FolderKind, JournalKey, Log, LogPlace, OpenError};
@@ -33,6 +33,8 @@ struct Job<'a> {
     index: i32,
     partition: &'a Arc<Partition>,
     hosted: Option<Arc<HostedPartition>>,
+    /// Set unless it is hosted.
+    placement: Option<Placement>,
     config: Arc<TopicConfig>,
     role: RoleByImage,
 }
@@ -91,6 +93,10 @@ impl Replicas {
             return;
         }
         self.note_racks(image);
+        if delta.brokers.contains(&self.config.node_id) {
+            // A rebuild may have waited for this registration.
+            self.revisit_offline();
+        }
         let led = affected::led_with_changed_followers(image, delta, self.config.node_id);
         if !led.is_empty() {
             self.host(image, led);
@@ -177,22 +183,22 @@ impl Replicas {
                 .entry(topic.id)
                 .or_insert_with(|| topic_config(image, &self.config, &topic.name))
                 .clone();
-            let hosted = match self.hosted(topic.id, index) {
-                // Out of use until its directory is opened anew, but for want of room or where that is gone.
-                Some(Hosted::Offline)
-                    if !self.unhosted.lock().contains(&(topic.id, index))
-                        && self.placement((topic.id, index), partition, &config) != Placement::Rebuild =>
-                {
-                    continue;
-                }
-                Some(Hosted::Online(hosted)) => Some(hosted),
-                Some(Hosted::Offline) | None => None,
-            };
+            let (key, known) = ((topic.id, index), self.hosted(topic.id, index));
+            let hosted = known.as_ref().and_then(Hosted::online).cloned();
+            let place =
+                |doubts: &mut Doubts| doubts.place(image, key, self.dirs.slots(), || config.unclean_election);
+            let placement = hosted.is_none().then(|| self.with_doubts(place));
+            // An offline replica waits for its directory, unless that is lost or only lacked space.
+            let is_offline = matches!(known, Some(Hosted::Offline)) && !self.unhosted.lock().contains(&key);
+            if is_offline && placement != Some(Placement::Rebuild) {
+                continue;
+            }
             jobs.push(Job {
                 topic,
                 index,
                 partition,
                 hosted,
+                placement,
                 role: self.role(image, &topic.name, partition, &config),
                 config,
             });
@@ -314,7 +320,7 @@ impl Replicas {
         // One that takes no new partitions is better than none.
         let fewest =
             || working().min_by_key(|dir| (!self.takes_replicas(dir), dir.is_full(), dir.member_count()));
-        match self.placement((job.topic.id, job.index), job.partition, &job.config) {
+        match job.placement? {
             Placement::Any | Placement::Rebuild => fewest(),
             Placement::Wait => {
                 let (topic, index) = (&job.topic.name, job.index);
@@ -327,10 +333,6 @@ impl Replicas {
             }
             Placement::In(id) => working().find(|dir| dir.id() == id),
         }
-    }
-
-    fn placement(&self, key: (Uuid, i32), partition: &Partition, config: &TopicConfig) -> Placement {
-        self.with_doubts(|doubts| doubts.place(key, partition, self.dirs.slots(), || config.unclean_election))
     }
 
     /// Whether the directory of a replica is gone for good, as after a change of the disk.

@@ -250,6 +250,11 @@ impl Replicas {
         members
     }
 
+    /// Decides again whether the offline replicas can be hosted.
+    pub(in crate::replicas) fn revisit_offline(&self) {
+        self.revisit(self.offline());
+    }
+
     /// Has the replicas of directories that are gone for good made anew where they may be, and tells of the others.
     pub(super) fn make_lost_anew(&self, image: &Image) {
         let offline = self.offline();

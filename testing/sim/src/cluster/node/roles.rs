@@ -43,7 +43,7 @@ impl Node {
         );
         for (topic, index, partition) in all {
             if partition.replicas.contains(&self.id) {
-                self.logs.host(image, topic, index, partition, now_ms)?;
+                self.logs.host(image, topic, index, now_ms)?;
                 self.take_role(image, (topic, index, partition), now_ms);
             } else if !Plant::KeepRemoved.is_planted()
                 && self.delete(|key| key == (topic.id, index), now_ms)?

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use metadata::Image;
-use metadata::image::{Partition, Topic};
+use metadata::image::Topic;
 use model::{BrokerEpoch, BrokerId, CLUSTER_METADATA, Offset, TopicPartition, Uuid};
 use node::PartitionKey;
 use node::checkpoints::{Checkpoint, Checkpointed, finish_close, finish_deletion};
@@ -269,17 +269,10 @@ impl Logs {
     }
 
     /// Creates a replica unless it exists or has to stay offline, and applies its topic's `durability`.
-    pub(super) fn host(
-        &mut self,
-        image: &Image,
-        topic: &Topic,
-        index: i32,
-        partition: &Partition,
-        now_ms: i64,
-    ) -> Result<(), Halt> {
+    pub(super) fn host(&mut self, image: &Image, topic: &Topic, index: i32, now_ms: i64) -> Result<(), Halt> {
         let (key, tp) = ((topic.id, index), TopicPartition::new(topic.name.clone(), index));
         if self.get(key).is_none()
-            && let Some(slot) = self.slot_for(key, partition)
+            && let Some(slot) = self.slot_for(image, key)
         {
             let dir = self.log_dir(slot)?;
             self.checkpointed(slot)?.forget_offsets(&tp).map_err(halt)?;
@@ -310,8 +303,8 @@ impl Logs {
     }
 
     /// The directory for a new log.
-    fn slot_for(&mut self, key: PartitionKey, partition: &Partition) -> Option<usize> {
-        let placement = self.doubts.place(key, partition, &self.slots, || false);
+    fn slot_for(&mut self, image: &Image, key: PartitionKey) -> Option<usize> {
+        let placement = self.doubts.place(image, key, &self.slots, || false);
         self.happened
             .extend((placement == Placement::Rebuild).then_some(Moment::Rebuilt));
         let members = |slot: &usize| self.partitions.values().filter(|it| it.slot == *slot).count();
