@@ -17,8 +17,9 @@ use wire::internal::consumer_groups::{
     ConsumerGroupTargetAssignmentMetadataValue as TargetEpochValue, TopicPartition, TopicPartitions,
 };
 use wire::internal::{from_key_bytes, to_key_bytes, to_versioned_bytes};
-use wire::{EncodeError, Keyed, Message};
+use wire::{EncodeError, Keyed, Message, Str};
 
+use super::codec::{Decoded, group_codec};
 use super::fact::{Fact, HeldPartitions, Holding, MemberState, Protocol, TargetEpoch};
 use super::{DecodeRecordError, Record, RecordBytes, shared, text, versioned};
 use crate::config::ENTRY_BYTES;
@@ -155,39 +156,12 @@ pub(crate) fn read<K: Keyed, V: Message>(
     Ok((from_key_bytes(key.clone())?, value))
 }
 
-pub(super) fn encode(group: &Arc<str>, fact: &ConsumerFact) -> Result<RecordBytes, EncodeError> {
-    let group_id = text(group);
-    match fact {
-        ConsumerFact::Epoch(it) => {
-            let value = it.map(|it| EpochValue {
-                epoch: it.epoch,
-                metadata_hash: it.topics_hash,
-            });
-            write(&EpochKey { group_id }, value)
-        }
-        ConsumerFact::TargetEpoch(it) => {
-            let value = it.map(|it| TargetEpochValue {
-                assignment_epoch: it.epoch,
-                assignment_timestamp: it.timestamp_ms,
-            });
-            write(&TargetEpochKey { group_id }, value)
-        }
-        ConsumerFact::Own(ConsumerOwn::Topics(it)) => {
-            write(&TopicsKey { group_id }, it.map(|()| TopicsValue::default()))
-        }
-        ConsumerFact::Member(id, it) => {
-            let (member_id, value) = (text(id), it.as_deref().map(member_value));
-            write(&MemberKey { group_id, member_id }, value)
-        }
-        ConsumerFact::Target(id, it) => {
-            let (member_id, value) = (text(id), it.as_deref().map(target_value));
-            write(&TargetKey { group_id, member_id }, value)
-        }
-        ConsumerFact::Holding(id, it) => {
-            let (member_id, value) = (text(id), it.as_deref().map(holding_value));
-            write(&HoldingKey { group_id, member_id }, value)
-        }
-        ConsumerFact::Own(ConsumerOwn::Pattern(pattern, it)) => {
+group_codec!(ConsumerFact, Consumer);
+
+fn encode_own(group_id: Str, it: &ConsumerOwn) -> Result<RecordBytes, EncodeError> {
+    match it {
+        ConsumerOwn::Topics(it) => write(&TopicsKey { group_id }, it.map(|()| TopicsValue::default())),
+        ConsumerOwn::Pattern(pattern, it) => {
             let key = PatternKey {
                 group_id,
                 regular_expression: text(pattern),
@@ -202,39 +176,11 @@ pub(super) fn encode(group: &Arc<str>, fact: &ConsumerFact) -> Result<RecordByte
     }
 }
 
-pub(super) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
-    let (group, fact) = match kind {
-        EpochKey::KEY => {
-            let (key, it) = read::<EpochKey, EpochValue>(key, value)?;
-            let it = it.map(|it| GroupEpoch {
-                epoch: it.epoch,
-                topics_hash: it.metadata_hash,
-            });
-            (key.group_id, ConsumerFact::Epoch(it))
-        }
-        TargetEpochKey::KEY => {
-            let (key, it) = read::<TargetEpochKey, TargetEpochValue>(key, value)?;
-            let it = it.map(|it| TargetEpoch {
-                epoch: it.assignment_epoch,
-                timestamp_ms: it.assignment_timestamp,
-            });
-            (key.group_id, ConsumerFact::TargetEpoch(it))
-        }
+fn decode_own(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Decoded<ConsumerFact> {
+    Ok(match kind {
         TopicsKey::KEY => {
             let (key, it) = read::<TopicsKey, TopicsValue>(key, value)?;
-            (key.group_id, Fact::Own(ConsumerOwn::Topics(it.map(drop))))
-        }
-        MemberKey::KEY => {
-            let (MemberKey { group_id, member_id }, it) = read(key, value)?;
-            (group_id, Fact::Member(shared(&member_id), it.map(member)))
-        }
-        TargetKey::KEY => {
-            let (TargetKey { group_id, member_id }, it) = read(key, value)?;
-            (group_id, Fact::Target(shared(&member_id), it.map(target)))
-        }
-        HoldingKey::KEY => {
-            let (HoldingKey { group_id, member_id }, it) = read(key, value)?;
-            (group_id, Fact::Holding(shared(&member_id), it.map(holding)))
+            Some((key.group_id, Fact::Own(ConsumerOwn::Topics(it.map(drop)))))
         }
         PatternKey::KEY => {
             let (key, it) = read::<PatternKey, PatternValue>(key, value)?;
@@ -244,12 +190,24 @@ pub(super) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Re
                 timestamp_ms: it.timestamp,
             });
             let pattern = ConsumerOwn::Pattern(shared(&key.regular_expression), it.map(Arc::new));
-            (key.group_id, Fact::Own(pattern))
+            Some((key.group_id, Fact::Own(pattern)))
         }
-        _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
-    };
-    let group = shared(&group);
-    Ok(Record::Consumer { group, fact })
+        _ => None,
+    })
+}
+
+fn epoch_value(it: &GroupEpoch) -> EpochValue {
+    EpochValue {
+        epoch: it.epoch,
+        metadata_hash: it.topics_hash,
+    }
+}
+
+fn epoch(it: EpochValue) -> GroupEpoch {
+    GroupEpoch {
+        epoch: it.epoch,
+        topics_hash: it.metadata_hash,
+    }
 }
 
 fn member_value(member: &Subscriber) -> MemberValue {

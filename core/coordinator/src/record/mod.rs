@@ -3,6 +3,7 @@
 //! A key starts with the number of its kind, a value with its version. Values are written as Apache Kafka 4.4.0 writes
 //! them: groups at version 3, offsets at version 4 (version 1 where the client asked for a retention of its own).
 
+mod codec;
 mod consumer;
 mod fact;
 mod share;

@@ -16,8 +16,9 @@ use wire::internal::share_groups::{
     ShareGroupTargetAssignmentMetadataValue as TargetEpochValue, TopicInfo, TopicPartition, TopicPartitions,
     TopicPartitionsInfo,
 };
-use wire::{EncodeError, Keyed};
+use wire::{EncodeError, Keyed, Str};
 
+use super::codec::{Decoded, group_codec};
 use super::consumer::{GroupEpoch, PartitionId, Partitions, Subscriber, by_topic, read, write};
 use super::fact::{Fact, HeldPartitions, Holding, TargetEpoch};
 use super::{DecodeRecordError, Record, RecordBytes, shared, text};
@@ -85,78 +86,31 @@ pub(crate) fn add(topics: &mut StateTopics, name: &Arc<str>, (topic, index): Par
 /// One record of a share group. The type-specific record lists the partitions that have state.
 pub type ShareFact = Fact<GroupEpoch, Subscriber, Partitions, HeldPartitions, Option<Arc<StatePartitions>>>;
 
-pub(super) fn encode(group: &Arc<str>, fact: &ShareFact) -> Result<RecordBytes, EncodeError> {
-    let group_id = text(group);
-    match fact {
-        ShareFact::Epoch(it) => {
-            let value = it.map(|it| EpochValue {
-                epoch: it.epoch,
-                metadata_hash: it.topics_hash,
-            });
-            write(&EpochKey { group_id }, value)
-        }
-        ShareFact::TargetEpoch(it) => {
-            let value = it.map(|it| TargetEpochValue {
-                assignment_epoch: it.epoch,
-                assignment_timestamp: it.timestamp_ms,
-            });
-            write(&TargetEpochKey { group_id }, value)
-        }
-        ShareFact::Member(id, it) => {
-            let (member_id, value) = (text(id), it.as_deref().map(member_value));
-            write(&MemberKey { group_id, member_id }, value)
-        }
-        ShareFact::Target(id, it) => {
-            let (member_id, value) = (text(id), it.as_deref().map(target_value));
-            write(&TargetKey { group_id, member_id }, value)
-        }
-        ShareFact::Holding(id, it) => {
-            let (member_id, value) = (text(id), it.as_deref().map(holding_value));
-            write(&HoldingKey { group_id, member_id }, value)
-        }
-        ShareFact::Own(it) => write(&PartitionsKey { group_id }, it.as_deref().map(partitions_value)),
+group_codec!(ShareFact, Share);
+
+fn encode_own(group_id: Str, it: &Option<Arc<StatePartitions>>) -> Result<RecordBytes, EncodeError> {
+    write(&PartitionsKey { group_id }, it.as_deref().map(partitions_value))
+}
+
+fn decode_own(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Decoded<ShareFact> {
+    let read = (kind == PartitionsKey::KEY)
+        .then(|| read(key, value))
+        .transpose()?;
+    Ok(read.map(|(PartitionsKey { group_id }, it)| (group_id, Fact::Own(it.map(partitions)))))
+}
+
+fn epoch_value(it: &GroupEpoch) -> EpochValue {
+    EpochValue {
+        epoch: it.epoch,
+        metadata_hash: it.topics_hash,
     }
 }
 
-/// Decodes a share group record.
-pub(super) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
-    let (group, fact) = match kind {
-        EpochKey::KEY => {
-            let (key, it) = read::<EpochKey, EpochValue>(key, value)?;
-            let it = it.map(|it| GroupEpoch {
-                epoch: it.epoch,
-                topics_hash: it.metadata_hash,
-            });
-            (key.group_id, ShareFact::Epoch(it))
-        }
-        TargetEpochKey::KEY => {
-            let (key, it) = read::<TargetEpochKey, TargetEpochValue>(key, value)?;
-            let it = it.map(|it| TargetEpoch {
-                epoch: it.assignment_epoch,
-                timestamp_ms: it.assignment_timestamp,
-            });
-            (key.group_id, ShareFact::TargetEpoch(it))
-        }
-        MemberKey::KEY => {
-            let (MemberKey { group_id, member_id }, it) = read(key, value)?;
-            (group_id, Fact::Member(shared(&member_id), it.map(member)))
-        }
-        TargetKey::KEY => {
-            let (TargetKey { group_id, member_id }, it) = read(key, value)?;
-            (group_id, Fact::Target(shared(&member_id), it.map(target)))
-        }
-        HoldingKey::KEY => {
-            let (HoldingKey { group_id, member_id }, it) = read(key, value)?;
-            (group_id, Fact::Holding(shared(&member_id), it.map(holding)))
-        }
-        PartitionsKey::KEY => {
-            let (key, it) = read::<PartitionsKey, _>(key, value)?;
-            (key.group_id, ShareFact::Own(it.map(partitions)))
-        }
-        _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
-    };
-    let group = shared(&group);
-    Ok(Record::Share { group, fact })
+fn epoch(it: EpochValue) -> GroupEpoch {
+    GroupEpoch {
+        epoch: it.epoch,
+        topics_hash: it.metadata_hash,
+    }
 }
 
 fn member_value(member: &Subscriber) -> MemberValue {

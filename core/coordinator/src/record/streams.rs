@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use wire::internal::streams_groups::{
-    self as kafka, StreamsGroupCurrentMemberAssignmentKey as WorkloadKey,
+    self as kafka, StreamsGroupCurrentMemberAssignmentKey as HoldingKey,
     StreamsGroupCurrentMemberAssignmentValue as WorkloadValue,
     StreamsGroupCurrentMemberAssignmentValueTaskIds as HeldIds, StreamsGroupMemberMetadataKey as MemberKey,
     StreamsGroupMemberMetadataValue as MemberValue, StreamsGroupMetadataKey as EpochKey,
@@ -16,8 +16,9 @@ use wire::internal::streams_groups::{
     StreamsGroupTargetAssignmentMetadataValue as TargetEpochValue, StreamsGroupTopologyKey as TopologyKey,
     StreamsGroupTopologyValue as TopologyValue,
 };
-use wire::{EncodeError, Keyed};
+use wire::{EncodeError, Keyed, Str};
 
+use super::codec::{Decoded, group_codec};
 use super::consumer::{read, write};
 use super::fact::{Fact, Holding, MemberState, TargetEpoch};
 use super::{DecodeRecordError, Record, RecordBytes, shared, text};
@@ -168,67 +169,15 @@ pub(crate) fn roles(held: &HeldTasks) -> impl Iterator<Item = (&TaskId, &Role)> 
     held.iter().map(|(task, (role, _))| (task, role))
 }
 
-pub(super) fn encode(group: &Arc<str>, fact: &StreamsFact) -> Result<RecordBytes, EncodeError> {
-    let group_id = text(group);
-    match fact {
-        StreamsFact::Epoch(it) => write(&EpochKey { group_id }, it.as_deref().map(epoch_value)),
-        StreamsFact::TargetEpoch(it) => {
-            let value = it.map(|it| TargetEpochValue {
-                assignment_epoch: it.epoch,
-                assignment_timestamp: it.timestamp_ms,
-            });
-            write(&TargetEpochKey { group_id }, value)
-        }
-        StreamsFact::Own(it) => write(&TopologyKey { group_id }, it.as_deref().map(topology_value)),
-        StreamsFact::Member(id, it) => {
-            let (member_id, value) = (text(id), it.as_deref().map(member_value));
-            write(&MemberKey { group_id, member_id }, value)
-        }
-        StreamsFact::Target(id, it) => {
-            let (member_id, value) = (text(id), it.as_deref().map(target_value));
-            write(&TargetKey { group_id, member_id }, value)
-        }
-        StreamsFact::Holding(id, it) => {
-            let (member_id, value) = (text(id), it.as_deref().map(workload_value));
-            write(&WorkloadKey { group_id, member_id }, value)
-        }
-    }
+group_codec!(StreamsFact, Streams);
+
+fn encode_own(group_id: Str, it: &Option<Arc<Topology>>) -> Result<RecordBytes, EncodeError> {
+    write(&TopologyKey { group_id }, it.as_deref().map(topology_value))
 }
 
-pub(super) fn decode(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Result<Record, DecodeRecordError> {
-    let (group, fact) = match kind {
-        EpochKey::KEY => {
-            let (key, it) = read::<EpochKey, _>(key, value)?;
-            (key.group_id, StreamsFact::Epoch(it.map(epoch)))
-        }
-        TargetEpochKey::KEY => {
-            let (key, it) = read::<TargetEpochKey, TargetEpochValue>(key, value)?;
-            let it = it.map(|it| TargetEpoch {
-                epoch: it.assignment_epoch,
-                timestamp_ms: it.assignment_timestamp,
-            });
-            (key.group_id, StreamsFact::TargetEpoch(it))
-        }
-        TopologyKey::KEY => {
-            let (key, it) = read::<TopologyKey, _>(key, value)?;
-            (key.group_id, StreamsFact::Own(it.map(topology)))
-        }
-        MemberKey::KEY => {
-            let (MemberKey { group_id, member_id }, it) = read(key, value)?;
-            (group_id, StreamsFact::Member(shared(&member_id), it.map(member)))
-        }
-        TargetKey::KEY => {
-            let (TargetKey { group_id, member_id }, it) = read(key, value)?;
-            (group_id, StreamsFact::Target(shared(&member_id), it.map(target)))
-        }
-        WorkloadKey::KEY => {
-            let (WorkloadKey { group_id, member_id }, it) = read(key, value)?;
-            (group_id, Fact::Holding(shared(&member_id), it.map(workload)))
-        }
-        _ => return Err(DecodeRecordError::Unknown { kind, version: -1 }),
-    };
-    let group = shared(&group);
-    Ok(Record::Streams { group, fact })
+fn decode_own(kind: i16, key: &Bytes, value: Option<&Bytes>) -> Decoded<StreamsFact> {
+    let read = (kind == TopologyKey::KEY).then(|| read(key, value)).transpose()?;
+    Ok(read.map(|(TopologyKey { group_id }, it)| (group_id, Fact::Own(it.map(topology)))))
 }
 
 fn entries(pairs: &Pairs) -> Vec<kafka::KeyValue> {
@@ -394,7 +343,7 @@ fn target(value: TargetValue) -> Arc<Tasks> {
     Arc::new(tasks)
 }
 
-fn workload_value(workload: &Workload) -> WorkloadValue {
+fn holding_value(workload: &Workload) -> WorkloadValue {
     let ids = |held: &HeldTasks, role| {
         let active = held
             .values()
@@ -422,7 +371,7 @@ fn workload_value(workload: &Workload) -> WorkloadValue {
     }
 }
 
-fn workload(value: WorkloadValue) -> Arc<Workload> {
+fn holding(value: WorkloadValue) -> Arc<Workload> {
     let held = |lists: [&[HeldIds]; 3]| {
         let mut held = HeldTasks::new();
         for (role, all) in [Role::Warmup, Role::Standby, Role::Active].into_iter().zip(lists) {

@@ -11,7 +11,7 @@ use wire::messages::end_quorum_epoch::{
     EndQuorumEpochResponse, ReplicaInfo,
 };
 
-use super::{Member, code, leader_endpoint, leader_id, nothing, only, standing};
+use super::{Member, code, leader_endpoint, leader_id, nothing, standing};
 
 pub(crate) fn begin_request(
     me: &Member,
@@ -38,11 +38,7 @@ pub(crate) fn begin_request(
 pub fn begin_asked(me: &Member, request: BeginQuorumEpochRequest) -> Result<Request, ErrorCode> {
     me.is_of_quorum(request.cluster_id.as_ref())?;
     let (voter_id, endpoints) = (request.voter_id, request.leader_endpoints);
-    let partition = only(
-        request.topics,
-        |topic| (topic.topic_name, topic.partitions),
-        |it| it.partition_index,
-    )?;
+    let partition = only_partition!(request)?;
     me.is_meant(voter_id, partition.voter_directory_id)?;
     Ok(Request::Begin {
         epoch: LeaderEpoch(partition.leader_epoch),
@@ -79,12 +75,7 @@ pub fn begin_response(response: &Response, listener: &str) -> BeginQuorumEpochRe
 }
 
 pub(crate) fn begin_answered(response: BeginQuorumEpochResponse) -> Option<Response> {
-    let partition = only(
-        response.topics,
-        |topic| (topic.topic_name, topic.partitions),
-        |it| it.partition_index,
-    )
-    .ok()?;
+    let partition = only_partition!(response).ok()?;
     let leader = (partition.leader_id, partition.leader_epoch);
     standing(partition.error_code, leader, response.node_endpoints).map(nothing)
 }
@@ -117,11 +108,7 @@ pub(crate) fn end_request(
 
 pub fn end_asked(me: &Member, request: EndQuorumEpochRequest) -> Result<Request, ErrorCode> {
     me.is_of_quorum(request.cluster_id.as_ref())?;
-    let partition = only(
-        request.topics,
-        |topic| (topic.topic_name, topic.partitions),
-        |it| it.partition_index,
-    )?;
+    let partition = only_partition!(request)?;
     let by_id = partition.preferred_successors.into_iter();
     let by_key = partition
         .preferred_candidates
@@ -152,12 +139,7 @@ pub fn end_response(response: &Response, listener: &str) -> EndQuorumEpochRespon
 }
 
 pub(crate) fn end_answered(response: EndQuorumEpochResponse) -> Option<Response> {
-    let partition = only(
-        response.topics,
-        |topic| (topic.topic_name, topic.partitions),
-        |it| it.partition_index,
-    )
-    .ok()?;
+    let partition = only_partition!(response).ok()?;
     let leader = (partition.leader_id, partition.leader_epoch);
     standing(partition.error_code, leader, response.node_endpoints).map(nothing)
 }

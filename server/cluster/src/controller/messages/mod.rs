@@ -3,6 +3,17 @@
 //! [`quorum::raft`] speaks of epochs and ends of logs; Kafka's messages name the topic `__cluster_metadata`, the cluster and
 //! the endpoints besides. Nothing here decides anything.
 
+/// [`only`], for a message with the usual field names.
+macro_rules! only_partition {
+    ($message:ident) => {
+        super::only(
+            $message.topics,
+            |it| (it.topic_name, it.partitions),
+            |it| it.partition_index,
+        )
+    };
+}
+
 pub mod epochs;
 pub mod fetch;
 pub mod fetch_snapshot;

@@ -7,7 +7,7 @@ use wire::messages::vote::{
     VoteResponseTopicData,
 };
 
-use super::{Member, code, leader_endpoint, leader_id, only, replica, standing};
+use super::{Member, code, leader_endpoint, leader_id, replica, standing};
 
 pub(crate) fn request(me: &Member, to: &Node, candidacy: &Candidacy) -> VoteRequest {
     VoteRequest {
@@ -32,11 +32,7 @@ pub(crate) fn request(me: &Member, to: &Node, candidacy: &Candidacy) -> VoteRequ
 pub fn asked(me: &Member, request: VoteRequest) -> Result<Request, ErrorCode> {
     me.is_of_quorum(request.cluster_id.as_ref())?;
     let voter_id = request.voter_id;
-    let partition = only(
-        request.topics,
-        |topic| (topic.topic_name, topic.partitions),
-        |it| it.partition_index,
-    )?;
+    let partition = only_partition!(request)?;
     me.is_meant(voter_id, partition.voter_directory_id)?;
     if partition.last_offset < 0 || partition.last_offset_epoch < 0 || partition.replica_id < 0 {
         return Err(ErrorCode::InvalidRequest);
@@ -79,12 +75,7 @@ pub fn response(response: &Response, listener: &str) -> VoteResponse {
 }
 
 pub(crate) fn answered(response: VoteResponse) -> Option<Response> {
-    let partition = only(
-        response.topics,
-        |topic| (topic.topic_name, topic.partitions),
-        |it| it.partition_index,
-    )
-    .ok()?;
+    let partition = only_partition!(response).ok()?;
     let leader = (partition.leader_id, partition.leader_epoch);
     Some(Response {
         standing: standing(partition.error_code, leader, response.node_endpoints)?,
