@@ -2,10 +2,11 @@
 //! deleted or closed. Kafka: `LogManager`, and `ReplicaManager.checkpointHighWatermarks`.
 
 use std::io;
+use std::sync::Arc;
 
-use model::{Offset, TopicPartition};
+use model::{BrokerEpoch, Offset, TopicPartition, Uuid};
 use replication::Replica;
-use storage::{Journal, LogDir, OffsetMap};
+use storage::{Journal, Log, LogConfig, LogDir, LogPlace, OffsetMap, OpenError, StagedResumePoint};
 
 /// A checkpoint file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -57,14 +58,20 @@ pub trait Checkpointed {
         }
     }
 
+    /// Writes the recovery points, and then the resume points that were `staged` before this call, so that they are covered.
+    fn write_recovery_points(&self, staged: Vec<StagedResumePoint>) -> io::Result<()> {
+        self.checkpoint(Checkpoint::RecoveryPoints)?;
+        staged.into_iter().try_for_each(StagedResumePoint::put_in_place)
+    }
+
     /// After an unclean shutdown. Logs may end below their old offsets, which must not pass for the records that follow.
     fn checkpoint_recovered(&self) -> io::Result<()> {
         self.checkpoint(Checkpoint::RecoveryPoints)?;
         self.checkpoint(Checkpoint::HighWatermarks)
     }
 
-    /// Must succeed before a log is created. The files go by name, and the offsets of an earlier log would cost the new one its
-    /// records after a crash. One write omits all logs that are gone.
+    /// The files go by name, and the offsets of an earlier log would cost the next one its records after a
+    /// crash. One write omits all logs that are gone.
     fn forget_offsets(&self, partition: &TopicPartition) -> io::Result<()> {
         self.dir().forget_arrival(partition);
         if !self.dir().is_in_checkpoints(partition) {
@@ -76,17 +83,43 @@ pub trait Checkpointed {
         self.dir().forget_compacted(|other| self.hosts(other))
     }
 
+    /// Creates an empty log.
+    fn create_log(
+        &self,
+        partition: &TopicPartition,
+        topic_id: Uuid,
+        config: Arc<LogConfig>,
+        now_ms: i64,
+    ) -> Result<Log, OpenError> {
+        let place = LogPlace {
+            disk: self.dir().disk().clone(),
+            dir: self.dir().partition_path(partition),
+            topic_partition: partition.clone(),
+        };
+        self.forget_offsets(partition)
+            .map_err(OpenError::at(self.dir().path()))?;
+        self.dir().note_file_system_of(&place.dir);
+        Log::create(place, topic_id, config, now_ms)
+    }
+
     /// The first step of a clean shutdown, while the logs are open and nothing syncs them any more.
-    fn begin_close(&self) -> io::Result<()> {
+    fn begin_close(&self) -> io::Result<Closing> {
         self.checkpoint(Checkpoint::HighWatermarks)?;
-        self.checkpoint(Checkpoint::LogStarts)
+        self.checkpoint(Checkpoint::LogStarts).map(Closing)
     }
 }
 
-/// The last step of a clean shutdown: the logs are closed at these offsets, so nothing needs the journal.
-pub fn finish_close(dir: &LogDir, ends: OffsetMap) -> io::Result<()> {
-    dir.write_recovery_points(|| ends)?;
-    Journal::remove(&**dir.disk(), dir.path())
+/// A directory whose logs are being closed.
+#[derive(Debug)]
+pub struct Closing(());
+
+impl Closing {
+    /// The logs are closed at these offsets, so nothing needs the journal. Marks the shutdown as clean.
+    pub fn finish(self, dir: &LogDir, ends: OffsetMap, epoch: BrokerEpoch) -> io::Result<()> {
+        dir.write_recovery_points(|| ends)?;
+        Journal::remove(&**dir.disk(), dir.path())?;
+        dir.mark_clean_shutdown(epoch)
+    }
 }
 
 /// Makes the deletion of renamed logs durable. The names go first: without its records in the journal, what a crash leaves must

@@ -8,10 +8,11 @@ use metadata::Image;
 use metadata::image::{Broker, ConfigKind};
 use model::{BrokerEpoch, BrokerId, Uuid};
 use planted::Plant;
-use replication::Durability;
+use replication::{Durability, is_counted_on};
 use storage::{DirLives, LastShutdown, LogDir, Shutdown};
 
 use crate::PartitionKey;
+use crate::directories::{DirSlot, has_lost_dir};
 
 /// A locked log directory, before its logs are opened.
 #[derive(Clone, Debug)]
@@ -64,6 +65,7 @@ impl Kept {
     /// the replicas with an [`EarlyMark`](crate::early_mark::EarlyMark); `durability` is the broker's own `log.durability`.
     pub fn of(
         dirs: &[OpenedDir],
+        slots: &[impl DirSlot],
         image: &Image,
         id: BrokerId,
         durability: Durability,
@@ -82,6 +84,18 @@ impl Kept {
             kept.doubtful = acknowledged_from_page_cache(image, id, durability);
             if !Plant::BelieveTheSetting.is_planted() {
                 kept.doubtful.extend(marked);
+            }
+        }
+        let lost = image
+            .topics
+            .partitions()
+            .filter(|(.., it)| is_counted_on(it, id, None) && has_lost_dir(slots, it, id));
+        kept.doubtful
+            .extend(lost.map(|(topic, index, _)| (topic.id, index)));
+        for dir in dirs {
+            match dir.log_dir.lacking() {
+                Ok(lacking) => kept.doubtful.extend(lacking),
+                Err(_) => kept.since = None,
             }
         }
         kept

@@ -4,11 +4,14 @@
 use std::io;
 use std::path::PathBuf;
 
-use model::{Offset, TopicPartition};
+use metadata::Image;
+use metadata::image::DIRECTORY_MIGRATING;
+use model::{BrokerId, Offset, TopicPartition, Uuid};
 use replication::Replica;
-use storage::{Arrival, LogCopy, LogDir, MoveError, Switch};
+use storage::{Arrival, Assigned, LogCopy, LogDir, MoveError, Switch};
 
 use crate::early_mark::EarlyMark;
+use crate::kept::OpenedDir;
 use crate::truncation::{ReplicaLock, Wakes};
 
 /// A replica whose appends are held back for a switch. Its lock is not held while a disk is waited for.
@@ -39,6 +42,32 @@ pub struct FutureLog {
     pub copy: Option<LogCopy>,
     /// What the target directory's checkpoints say about it.
     pub noted: Option<Arrival>,
+}
+
+/// What [`storage::settle_moves`] needs to know about a partition at startup; `None` unless this broker has a replica.
+pub fn assigned(
+    image: &Image,
+    broker: BrokerId,
+    dirs: &[OpenedDir],
+    name: &TopicPartition,
+) -> Option<Assigned> {
+    let topic = image.topics.by_name(&name.topic)?;
+    let partition = topic
+        .partition(name.partition)
+        .filter(|it| it.replicas.contains(&broker))?;
+    let dir = dirs
+        .iter()
+        .position(|dir| Some(dir.directory_id) == partition.directory_of(broker));
+    Some(Assigned {
+        topic_id: topic.id,
+        dir,
+    })
+}
+
+/// Whether a future log that has caught up may replace the current one. The metadata must name its directory first (KIP-858), if
+/// it names any: whichever directory fails from then on, the controller can be told where the replica is left.
+pub fn may_switch(recorded: Option<Uuid>, target: Uuid) -> bool {
+    recorded.is_none_or(|recorded| recorded == target || recorded == DIRECTORY_MIGRATING)
 }
 
 fn went_offline() -> MoveError {

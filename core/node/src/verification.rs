@@ -1,8 +1,9 @@
 //! Keeps late records out of transactions that have ended (rule 27, KIP-890). Kafka: `VerificationGuard`, and
 //! `Partition.maybeStartTransactionVerification`.
 
-use coordinator::{Admissions, Inquiry, ProducerIdentity};
-use model::{BrokerId, ErrorCode, LeaderEpoch};
+use coordinator::{Admissions, Inquiry, ProducerIdentity, TransactionVersion};
+use metadata::Image;
+use model::{BrokerId, ErrorCode, LeaderEpoch, TRANSACTION_STATE, partition_for_id};
 use replication::Replica;
 
 /// One request to a transaction coordinator.
@@ -45,6 +46,22 @@ pub enum Verification {
 /// Whether the coordinator has to be asked. A follower's log does not tell: it may lack a marker.
 pub fn is_needed<P, F: Clone>(replica: &Replica<P, F>, producer: ProducerIdentity) -> bool {
     !(replica.is_leader() && replica.log().is_in_transaction(producer.id, producer.epoch))
+}
+
+/// The coordinator to ask about a transactional id, and its partition of `__transaction_state`. One older than the producer's last
+/// marker, [`Guard::marked_in`], would vouch for a transaction that its successor has ended, and the records would open one that
+/// never ends. With transaction version 2 each end bumps the epoch, so the log refuses them.
+pub fn coordinator(
+    image: &Image,
+    id: &str,
+    marked_in: Option<i32>,
+    version: TransactionVersion,
+) -> Option<(BrokerId, i32)> {
+    let topic = image.topics.by_name(TRANSACTION_STATE)?;
+    let index = partition_for_id(id, i32::try_from(topic.partition_count()).unwrap_or(i32::MAX));
+    let partition = topic.partition(index)?;
+    let is_current = version == TransactionVersion::V2 || Some(partition.leader_epoch.0) >= marked_in;
+    Some((partition.leader.filter(|_| is_current)?, index))
 }
 
 /// Whether transactional records may be appended. No marker may come between this and the append.

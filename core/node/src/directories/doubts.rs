@@ -11,7 +11,7 @@ use metadata::image::Partition;
 use model::{BrokerId, LeaderEpoch};
 use replication::is_counted_on;
 
-use super::{DirSlot, Placement, assigned_dir, failed, has_lost_dir, is_lost};
+use super::{DirSlot, Placement, assigned_dir, failed, is_lost};
 use crate::{PartitionKey, partition_in};
 
 /// The doubts of one broker.
@@ -97,14 +97,6 @@ impl Doubts {
                 && partition_in(image, *key).is_some_and(|it| is_counted_on(it, self.broker, until))
         });
         self.open.iter().copied().collect()
-    }
-
-    /// The doubts of a starting broker: the replicas that are still relied on, although their directory is lost.
-    pub fn at_start(&self, image: &Image, slots: &[impl DirSlot]) -> Vec<PartitionKey> {
-        let lost = image.topics.partitions().filter(|(.., partition)| {
-            is_counted_on(partition, self.broker, None) && has_lost_dir(slots, partition, self.broker)
-        });
-        lost.map(|(topic, index, _)| (topic.id, index)).collect()
     }
 }
 

@@ -41,3 +41,27 @@ pub fn check_hangs(dirs: &[DiskState], timeout: u32) -> Hangs {
     }
     hangs
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hung_directory_is_failed_if_another_works_and_otherwise_the_broker_withdraws() {
+        let check = |stalled: [u32; 2]| {
+            let dirs = stalled.map(|stalled| DiskState {
+                stalled,
+                has_replicas: true,
+                is_failed: false,
+                is_known_as_failed: false,
+            });
+            let hangs = check_hangs(&dirs, 20);
+            (hangs.to_fail, hangs.withdraws)
+        };
+        assert_eq!(check([0, 19]), (vec![], None));
+        assert_eq!(check([0, 20]), (vec![1], None));
+        assert_eq!(check([0, 40]), (vec![1], Some(1)), "the failure had no effect");
+        assert_eq!(check([10, 20]), (vec![], Some(1)), "the other is slow too");
+        assert_eq!(check([20, 0]), (vec![], Some(0)), "it holds the metadata log");
+    }
+}

@@ -90,3 +90,10 @@ pub enum Placement {
     /// Nowhere yet, although its directory is lost.
     Wait,
 }
+
+impl Placement {
+    /// Whether a replica that `is_offline` stays so: it waits for its directory, unless that is lost.
+    pub fn keeps_offline(self, is_offline: bool) -> bool {
+        is_offline && self != Placement::Rebuild
+    }
+}

@@ -173,9 +173,11 @@ impl DirOutages {
         self.pause_ms
     }
 
-    /// Whether its replicas are to be rebuilt in other directories by now. `delay_ms` is `log.dir.rebuild.delay.ms`.
+    /// Whether its replicas are to be rebuilt in other directories by now. Never before the controller has acted on the
+    /// failure, or while its recovered logs wait. `delay_ms` is `log.dir.rebuild.delay.ms`.
     pub fn is_overdue(&self, now_ms: i64, delay_ms: Option<i64>) -> bool {
-        delay_ms.is_some_and(|delay_ms| now_ms - self.since_ms >= delay_ms)
+        matches!(self.phase, Phase::Offline { .. })
+            && delay_ms.is_some_and(|delay_ms| now_ms - self.since_ms >= delay_ms)
     }
 
     /// How far a replica had reported records from the directory `id`, if that is the one that failed.

@@ -111,7 +111,9 @@ enum Pending<E> {
     /// The pause after a failed reread.
     Unconfirmed(E),
     Write(WriteId),
-    Idle,
+    Idle {
+        had_dead_letters: bool,
+    },
 }
 
 /// See the module.
@@ -291,8 +293,13 @@ impl<W, E: ApiError> ShareLeader<W, E> {
                 self.written(id, &Ok(()), context.rules);
             }
             // Only dead letters keep it loaded, and the group may be deleted meanwhile.
-            (Pending::Idle, _) if !context.has_sessions && self.has_dead_letters() => self.trust.doubt(),
-            (Pending::Idle, _) if now_ms - self.checked_ms >= REREAD_MS => self.trust.doubt(),
+            (
+                Pending::Idle {
+                    had_dead_letters: true,
+                },
+                _,
+            ) if !context.has_sessions => self.trust.doubt(),
+            (Pending::Idle { .. }, _) if now_ms - self.checked_ms >= REREAD_MS => self.trust.doubt(),
             _ => {}
         }
         if self.serving().is_none() {
@@ -340,8 +347,9 @@ impl<W, E: ApiError> ShareLeader<W, E> {
                         .unwrap_or(i64::MAX)
                         .min(now_ms + REREAD_MS);
                 }
-                self.woken.dead_letters |= self.has_dead_letters();
-                self.pending = Pending::Idle;
+                let had_dead_letters = self.has_dead_letters();
+                self.woken.dead_letters |= had_dead_letters;
+                self.pending = Pending::Idle { had_dead_letters };
                 Command::Idle(self.due_ms)
             }
         }
@@ -387,3 +395,6 @@ impl<W, E: ApiError> ShareLeader<W, E> {
             .extend(ended.map(|(_, token)| (token, result.clone())));
     }
 }
+
+#[cfg(test)]
+mod tests;

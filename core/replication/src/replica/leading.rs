@@ -321,7 +321,7 @@ impl Leading {
         }
     }
 
-    /// The in-sync set as it should be. Ends and broker epochs are those of one moment (KAFKA-15221).
+    /// Shrinks and expands the ISR, as a proposal for AlterPartition. Ends and broker epochs are those of one moment (KAFKA-15221).
     pub(super) fn propose(&mut self, partition_epoch: i32, ends: LogEnds) -> InSyncProposal {
         let mut in_sync = vec![(self.leader.id, self.leader.broker_epoch)];
         let differing: Vec<bool> = self.followers.iter().map(|it| self.differs(it, ends)).collect();

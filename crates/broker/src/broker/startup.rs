@@ -26,7 +26,6 @@ use broker_runtime::halt::Halt;
 use broker_runtime::metrics::Metrics;
 use metadata::{Delta, Image};
 use model::{BrokerEpoch, Uuid};
-use node::kept::Kept;
 use scopeguard::{ScopeGuard, guard};
 use storage::Disk;
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
@@ -237,18 +236,7 @@ impl Opened {
         self.dirs
             .log_dirs
             .retain(|dir| !failed.contains(&dir.directory_id));
-        let (config, marked) = (&node.config, replicas.counted_early());
-        let mut kept = Kept::of(
-            &self.dirs.log_dirs,
-            image,
-            config.node_id,
-            config.logs.durability,
-            marked,
-        );
-        // What is damaged lacks records, however the directory was left.
-        let repairs = replicas.repairs().iter();
-        kept.doubtful.extend(repairs.flat_map(|repairs| &repairs.lacking));
-        kept.doubtful.extend(replicas.eligible_in_lost_dirs(image));
+        let mut kept = replicas.kept(&self.dirs.log_dirs, image);
         kept.doubtful
             .extend(after_recovery::lacking(&node, image, replicas));
         let request = registration::broker(

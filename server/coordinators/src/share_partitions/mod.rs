@@ -294,8 +294,10 @@ impl SharePartitions {
         let mut table = self.table.lock();
         match table.get(group, id) {
             _ if table.is_stopping => return Err(Refusal::NOT_LEADER),
-            Some(share) if share.leader_epoch >= leader_epoch => return Ok(share.clone()),
-            // Another broker may have led in between.
+            Some(share) if share.leader_epoch >= leader_epoch && share.with(|it| it.partition().is_ok()) => {
+                return Ok(share.clone());
+            }
+            // It has ended, or another broker may have led in between.
             Some(older) => older.end(Refusal::NOT_LEADER),
             None if table.count >= SHARE_PARTITIONS_MAX => {
                 let why =

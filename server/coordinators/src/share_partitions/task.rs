@@ -81,13 +81,12 @@ async fn drive(all: &Arc<SharePartitions>, share: &Arc<LedShare>) {
     }
 }
 
-fn step(all: &SharePartitions, share: &Arc<LedShare>, outcome: Outcome<Refusal>) -> Command {
+fn step(all: &SharePartitions, share: &LedShare, outcome: Outcome<Refusal>) -> Command {
     let rules = &all.settings(&share.group).rules;
-    // A share partition that ends leaves the table at the same time, so that a member that retries at once loads a new one.
-    let mut table = all.table.lock();
+    let has_sessions = all.table.lock().sessions.has_group(&share.group);
     let context = Context {
         rules,
-        has_sessions: table.sessions.has_group(&share.group),
+        has_sessions,
         keeps_state: all.cluster.config.share_groups.keeps_state,
     };
     let command = share.with(|leader| {
@@ -95,10 +94,6 @@ fn step(all: &SharePartitions, share: &Arc<LedShare>, outcome: Outcome<Refusal>)
         Metrics::add(&all.counts.expired, leader.woken.expired.unsigned_abs());
         command
     });
-    if matches!(command, Command::End) {
-        table.remove(share);
-    }
-    drop(table);
     // Only now, so that a completed write is reported even if the leader has changed meanwhile.
     share.check().map_or(Command::End, |()| command)
 }

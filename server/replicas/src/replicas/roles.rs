@@ -13,7 +13,7 @@ use node::checkpoints::{Checkpointed as _, finish_deletion};
 use node::directories::{Doubts, Placement, assigned_dir, has_lost_dir};
 use node::lifecycle::has_registration;
 use replication::RoleByImage;
-use storage::{FolderKind, JournalKey, Log, LogPlace, OpenError};
+use storage::{FolderKind, JournalKey, OpenError};
 
 use super::Replicas;
 use super::dir::{HostedDir, is_out_of_space};
@@ -188,9 +188,9 @@ impl Replicas {
             let place =
                 |doubts: &mut Doubts| doubts.place(image, key, self.dirs.slots(), || config.unclean_election);
             let placement = hosted.is_none().then(|| self.with_doubts(place));
-            // An offline replica waits for its directory, unless that is lost or only lacked space.
+            // One that only lacked space or descriptors is tried again.
             let is_offline = matches!(known, Some(Hosted::Offline)) && !self.unhosted.lock().contains(&key);
-            if is_offline && placement != Some(Placement::Rebuild) {
+            if placement.is_some_and(|it| it.keeps_offline(is_offline)) {
                 continue;
             }
             jobs.push(Job {
@@ -285,17 +285,12 @@ impl Replicas {
         if dir.is_failed() {
             return None;
         }
-        if let Err(error) = dir.forget_offsets(&partition) {
-            self.hosting_failed(job, dir, &error);
-            return None;
-        }
-        let place = LogPlace {
-            disk: dir.log_dir().disk().clone(),
-            dir: dir.log_dir().partition_path(&partition),
-            topic_partition: partition.clone(),
-        };
-        dir.log_dir().note_file_system_of(&place.dir);
-        match Log::create(place, job.topic.id, Arc::new(job.config.log.clone()), now_ms()) {
+        match dir.create_log(
+            &partition,
+            job.topic.id,
+            Arc::new(job.config.log.clone()),
+            now_ms(),
+        ) {
             Ok(log) => {
                 let config = job.config.clone();
                 let hosted = HostedPartition::new(log, job.topic.id, dir.clone(), config, Offset::ZERO);

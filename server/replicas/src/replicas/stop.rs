@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use model::BrokerEpoch;
-use node::checkpoints::{Checkpointed, finish_close};
+use node::checkpoints::Checkpointed;
 use node::sync::FEW_LOGS;
 use storage::{ClosingLog, Log};
 
@@ -30,9 +30,7 @@ impl Replicas {
         self.join_threads();
         let threads = self.closing_threads.load(Ordering::Relaxed).max(CLOSING);
         for dir in self.dirs.working() {
-            let closed =
-                close_dir(dir, threads).and_then(|()| dir.log_dir().mark_clean_shutdown(broker_epoch));
-            if let Err(error) = closed {
+            if let Err(error) = close_dir(dir, threads, broker_epoch) {
                 let path = dir.log_dir().path().display();
                 tracing::error!(
                     "unclean shutdown of log directory {path}: {error}; log recovery will run at the next \
@@ -64,8 +62,8 @@ impl Replicas {
     }
 }
 
-fn close_dir(dir: &HostedDir, threads: usize) -> std::io::Result<()> {
-    dir.begin_close()?;
+fn close_dir(dir: &HostedDir, threads: usize, epoch: BrokerEpoch) -> std::io::Result<()> {
+    let closing = dir.begin_close()?;
     let members = dir.members();
     let ends = members.iter().filter_map(|partition| {
         let end = partition.with(|replica, _| replica.log().log_end_offset())?;
@@ -79,7 +77,7 @@ fn close_dir(dir: &HostedDir, threads: usize) -> std::io::Result<()> {
         closed = closed.and(close_logs(dir, some, threads));
     }
     closed?;
-    finish_close(dir.log_dir(), recovery_points)
+    closing.finish(dir.log_dir(), recovery_points, epoch)
 }
 
 /// Closes some logs together. Until all of them are durable each holds its files.

@@ -12,7 +12,7 @@ use broker_runtime::halt::Halt;
 use model::TopicPartition;
 use node::checkpoints::{Checkpoint, Checkpointed};
 use parking_lot::Mutex;
-use storage::{LogDir, OffsetMap, ReadError, Shortage, StagedResumePoint};
+use storage::{LogDir, OffsetMap, ReadError, Shortage};
 
 use super::Replicas;
 use super::cleaner::CleanerMark;
@@ -201,9 +201,7 @@ impl HostedDir {
             .iter()
             .filter_map(|it| it.with(|replica, _| replica.staged_resume_point())?)
             .collect();
-        let written = self
-            .checkpoint(Checkpoint::RecoveryPoints)
-            .and_then(|()| staged.into_iter().try_for_each(StagedResumePoint::put_in_place));
+        let written = self.write_recovery_points(staged);
         members.retain(|it| {
             let is_dirty = it.with(|replica, _| {
                 replica.take_resume_point();

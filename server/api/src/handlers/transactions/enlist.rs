@@ -4,9 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_network::peers::Lane;
-use coordinator::{ProducerIdentity, TransactionPartition};
+use coordinator::{ProducerIdentity, TransactionPartition, TransactionVersion};
 use metadata::Image;
-use model::{BrokerId, ErrorCode, TRANSACTION_STATE, partition_for_id};
+use model::ErrorCode;
+use node::verification;
 use wire::Str;
 use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
@@ -39,11 +40,8 @@ pub(in crate::handlers) async fn enlist(
 ) -> Vec<ErrorCode> {
     let config = &node.config.transactions;
     let deadline_ms = steady_ms().saturating_add(config.add_patience_ms.into());
-    // One that was replaced, and has not heard of it, would vouch for a transaction that its successor has ended: the records
-    // would open one that nobody ever ends. Where each end begins an epoch, the log refuses them.
-    let since = marked_in.filter(|_| enlisted == Enlisted::Before);
     loop {
-        let codes = ask(node, &id, producer, partitions, enlisted, since).await;
+        let codes = ask(node, &id, producer, partitions, enlisted, marked_in).await;
         // Our coordinators let the question wait, and say this when the time is up. Those of Apache Kafka say it at once.
         let is_early = enlisted == Enlisted::Now && codes.contains(&ErrorCode::ConcurrentTransactions);
         let again_ms = steady_ms().saturating_add(config.add_pause_ms.into());
@@ -54,29 +52,25 @@ pub(in crate::handlers) async fn enlist(
     }
 }
 
-/// Who coordinates an id, in a leader epoch from `since` on, and the way there.
-fn coordinator_of(image: &Image, id: &str, since: Option<i32>) -> Option<(BrokerId, Lane)> {
-    let topic = image.topics.by_name(TRANSACTION_STATE)?;
-    let count = i32::try_from(topic.partition_count()).unwrap_or(i32::MAX);
-    let index = partition_for_id(id, count);
-    let partition = topic
-        .partition(index)
-        .filter(|it| Some(it.leader_epoch.0) >= since)?;
-    Some((partition.leader?, Lane::enlistments(index)))
-}
-
 async fn ask(
     node: &Arc<Node>,
     id: &Str,
     producer: ProducerIdentity,
     partitions: &[TransactionPartition],
     enlisted: Enlisted,
-    since: Option<i32>,
+    marked_in: Option<i32>,
 ) -> Vec<ErrorCode> {
     let all = |code| vec![code; partitions.len()];
-    let Some((coordinator, lane)) = coordinator_of(&node.metadata.image(), id, since) else {
+    let version = match enlisted {
+        Enlisted::Now => TransactionVersion::V2,
+        Enlisted::Before => TransactionVersion::V1,
+    };
+    let Some((coordinator, index)) =
+        verification::coordinator(&node.metadata.image(), id, marked_in, version)
+    else {
         return all(ErrorCode::CoordinatorNotAvailable);
     };
+    let lane = Lane::enlistments(index);
     // Each stands for itself, so that the answers are in the same order.
     let topics = partitions
         .iter()
@@ -95,7 +89,9 @@ async fn ask(
         ..AddPartitionsToTxnRequest::default()
     };
     // One that has frozen closes no connection.
-    let is_replaced = |image: &Image| coordinator_of(image, id, since) != Some((coordinator, lane));
+    let is_replaced = |image: &Image| {
+        verification::coordinator(image, id, marked_in, version) != Some((coordinator, index))
+    };
     let answer = tokio::select! {
         biased;
         answer = node.cluster.ask_broker(coordinator, lane, PATIENCE, |_| request) => answer,

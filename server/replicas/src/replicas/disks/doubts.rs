@@ -3,6 +3,7 @@
 use metadata::Image;
 use node::PartitionKey;
 use node::directories::Doubts;
+use node::kept::{Kept, OpenedDir};
 
 use crate::replicas::Replicas;
 
@@ -24,8 +25,19 @@ impl Replicas {
         self.with_doubts(|doubts| doubts.open(image, |key| self.partition_by_id(key.0, key.1).is_some()))
     }
 
-    /// See [`Doubts::at_start`].
-    pub fn eligible_in_lost_dirs(&self, image: &Image) -> Vec<PartitionKey> {
-        self.with_doubts(|doubts| doubts.at_start(image, self.dirs.slots()))
+    /// See [`Kept::of`]. A log that could not be opened lacks records too.
+    pub fn kept(&self, dirs: &[OpenedDir], image: &Image) -> Kept {
+        let (id, durability) = (self.config.node_id, self.config.logs.durability);
+        let mut kept = Kept::of(
+            dirs,
+            self.dirs.slots(),
+            image,
+            id,
+            durability,
+            self.counted_early(),
+        );
+        kept.doubtful
+            .extend(self.repairs().iter().flat_map(|repairs| &repairs.lacking));
+        kept
     }
 }

@@ -56,11 +56,14 @@ impl Replicas {
         if let Some(next) = self.copy_some(&it.partition, future, work)? {
             return Ok(next);
         }
-        // The controller first (KIP-858): whichever directory fails from here on, it is told where the replica is left.
         self.announce(&it.partition, Some(future.dir.id()));
-        match it.partition.home.told() {
-            Told::Dir(told) if told != future.dir.id() => Ok(Next::AfterRest),
-            _ => self.switch(it, future, work),
+        let recorded = match it.partition.home.told() {
+            Told::Dir(dir) => Some(dir),
+            Told::NotYet | Told::Nothing | Told::Migrating => None,
+        };
+        match node::moves::may_switch(recorded, future.dir.id()) {
+            true => self.switch(it, future, work),
+            false => Ok(Next::AfterRest),
         }
     }
 

@@ -7,7 +7,7 @@ use broker_config::storage_dirs::OpenedDir;
 use metadata::Image;
 use metadata::image::{DIRECTORY_LOST, Partition};
 use model::{BrokerId, TopicPartition, Uuid};
-use storage::{Assigned, FolderKind, FutureFate, LogDir, PartitionFolder, settle_moves};
+use storage::{FolderKind, FutureFate, LogDir, PartitionFolder, settle_moves};
 
 use super::super::table::Hosted;
 use super::super::{OpenReplicas, Replicas};
@@ -32,9 +32,7 @@ fn assigned(image: &Image, node: BrokerId, partition: &TopicPartition) -> Option
 pub(in crate::replicas) fn settle(open: &OpenReplicas) -> Vec<Unfinished> {
     let dirs: Vec<&LogDir> = open.dirs.iter().map(|dir| &*dir.log_dir).collect();
     let found = settle_moves(&dirs, open.config.log_dirs.len(), |partition| {
-        let (topic_id, told) = assigned(&open.image, open.config.node_id, partition)?;
-        let dir = open.dirs.iter().position(|dir| Some(dir.directory_id) == told);
-        Some(Assigned { topic_id, dir })
+        node::moves::assigned(&open.image, open.config.node_id, &open.dirs, partition)
     });
     let mut unfinished = Vec::new();
     for found in found {

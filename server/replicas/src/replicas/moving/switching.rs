@@ -74,7 +74,7 @@ impl Replicas {
                 hold,
                 target: &future.dir,
                 woken: &mut woken,
-                began,
+                short_since: None,
             };
             work.log.switch(&mut held, name, dirs, &mut switch)
         });
@@ -147,7 +147,8 @@ struct Held<'a> {
     hold: Hold<'a>,
     target: &'a Arc<HostedDir>,
     woken: &'a mut Wakes,
-    began: Instant,
+    /// Since when descriptors are lacking.
+    short_since: Option<Instant>,
 }
 
 impl ReplicaLock for Held<'_> {
@@ -161,7 +162,8 @@ impl ReplicaLock for Held<'_> {
 
 impl MovingReplica for Held<'_> {
     fn retry(&mut self, error: &io::Error) -> bool {
-        let retries = has_no_descriptor(error) && self.began.elapsed() <= SHORTAGE_MAX;
+        let retries = has_no_descriptor(error)
+            && self.short_since.get_or_insert_with(Instant::now).elapsed() <= SHORTAGE_MAX;
         if retries {
             std::thread::sleep(REST);
         }

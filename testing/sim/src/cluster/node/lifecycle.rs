@@ -130,9 +130,14 @@ impl Node {
             Stage::Joining if self.quorum.raft().is_caught_up() && has_loaded => {
                 self.logs.open(&self.image, now_ms)?;
                 let dirs: Vec<OpenedDir> = self.logs.dirs().map(|(_, dir)| dir.clone()).collect();
-                let mut kept = Kept::of(&dirs, &self.image, self.id, Durability::Fsync, self.logs.marked());
-                kept.doubtful
-                    .extend(self.logs.doubts.at_start(&self.image, &self.logs.slots));
+                let mut kept = Kept::of(
+                    &dirs,
+                    &self.logs.slots,
+                    &self.image,
+                    self.id,
+                    Durability::Fsync,
+                    self.logs.marked(),
+                );
                 let has_crashed = dirs
                     .iter()
                     .any(|dir| dir.last_shutdown.shutdown != Shutdown::Clean);
@@ -140,7 +145,6 @@ impl Node {
                     kept = Kept::default();
                 }
                 for dir in &dirs {
-                    kept.doubtful.extend(dir.log_dir.lacking().map_err(halt)?);
                     let registered = self.image.cluster.broker(self.id);
                     dir.note_incarnation(self.incarnation_id, registered)
                         .map_err(halt)?;

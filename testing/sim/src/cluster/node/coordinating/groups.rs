@@ -150,6 +150,10 @@ impl Node {
                     self.answer(ticket, Answer::Group(epoch, Box::new(answer)))
                 }
                 (Token::Persister, coordinator::Answer::Errand(Ok(Some(request)))) => {
+                    assert!(
+                        request.delete.is_empty(),
+                        "no simulated client deletes share state"
+                    );
                     let (state_epoch, as_of) = (request.state_epoch, request.group_log_end);
                     let asked = request.initialize.iter().map(|(id, &start_offset)| {
                         let initialize = StateRequest::Initialize {

@@ -12,7 +12,7 @@ mod transactions;
 use std::collections::BTreeMap;
 
 use coordinator::{Admissions, GroupShard, ShareShard, TransactionShard};
-use model::{BrokerId, CONSUMER_OFFSETS, LeaderEpoch, SHARE_GROUP_STATE, TRANSACTION_STATE, TopicPartition};
+use model::{CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE, TopicPartition};
 use node::markers::{AttemptId, MarkerWriter};
 use storage::JournalKey;
 
@@ -135,12 +135,6 @@ impl Node {
             self.wake_after(Alarm::Coordinate, due - now_ms);
         }
         Ok(())
-    }
-
-    /// Who leads a partition, and in which epoch, as far as this node knows.
-    fn leader_of(&self, topic: &str, index: i32) -> Option<(BrokerId, LeaderEpoch)> {
-        let partition = self.image.topics.by_name(topic)?.partition(index)?;
-        Some((partition.leader?, partition.leader_epoch))
     }
 
     /// What its coordinators and share partitions have not done with.

@@ -1,11 +1,10 @@
 //! Passes requests to the transaction coordinator, verifies transactional records, and drives [`node::markers`].
 
-use super::super::logs::Hosted;
 use coordinator::{
     AddPartitions, Ending, GroupError, TransactionConfig, TransactionError, TransactionEvent,
     TransactionPartition, TransactionState, TransactionVersion, WriteError,
 };
-use model::{CONSUMER_OFFSETS, ErrorCode, TRANSACTION_STATE, TopicPartition};
+use model::{CONSUMER_OFFSETS, ErrorCode, TopicPartition};
 use node::markers::{AttemptId, Command};
 use node::verification::{self, Guard, Verification};
 use planted::Plant;
@@ -13,6 +12,7 @@ use replication::Acks;
 use storage::Origin;
 use wire::records::{BatchBuilder, ControlRecordType, EndTransactionMarker};
 
+use super::super::logs::Hosted;
 use super::super::{Answer, Flight, Moment, Node, Order, Question, Ticket};
 use super::{Token, WRITE_TIMEOUT_MS};
 use crate::cluster::messages::{Enlisting, OfTransaction, Transactional, Written};
@@ -193,7 +193,6 @@ impl Node {
 
     /// A producer brings records or offsets of its transaction. Unless that is open here, its coordinator is asked first.
     pub(in super::super) fn transact(&mut self, ticket: Ticket, asked: Transactional, now_ms: i64) {
-        let coordinator = self.leader_of(TRANSACTION_STATE, 0);
         let Some(Hosted { replica, .. }) = self.logs.partitions.get(&asked.tp) else {
             return self.answer(ticket, Answer::Elsewhere);
         };
@@ -206,11 +205,8 @@ impl Node {
         }
         let admissions = self.coordinators.admissions.entry(asked.tp.clone()).or_default();
         let guard = Guard::new(admissions, replica, producer);
-        // A deposed coordinator would vouch for a transaction that its successor has ended here.
-        let marked_in = guard.marked_in.filter(|_| !joins);
-        let Some((coordinator, _)) =
-            coordinator.filter(|(_, epoch)| replica.is_leader() && Some(epoch.0) >= marked_in)
-        else {
+        let coordinator = verification::coordinator(&self.image, &asked.id, guard.marked_in, asked.version);
+        let Some((coordinator, _)) = coordinator.filter(|_| replica.is_leader()) else {
             admissions.forget(guard.inquiry);
             return self.answer(ticket, Answer::Elsewhere);
         };

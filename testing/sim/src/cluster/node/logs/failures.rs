@@ -4,8 +4,8 @@ use metadata::Image;
 use metadata::image::Partition;
 use model::{BrokerEpoch, BrokerId, Offset, Uuid};
 use node::directories::{
-    Command, DirOutages, DirSlot, Found, Timing, Waiting, assigned_dir, begin_serving, has_lost_dir,
-    is_adopted, is_recreated, note_losses,
+    Command, DirOutages, DirSlot, Found, Timing, assigned_dir, begin_serving, has_lost_dir, is_adopted,
+    is_recreated, note_losses,
 };
 use node::{PartitionKey, partition_in};
 use storage::{Shutdown, SimDisk};
@@ -124,13 +124,11 @@ impl Logs {
         while let Some(slot) = self.slots.get_mut(index).filter(|slot| !slot.is_online()) {
             slot.outages
                 .release_served(|key| self.partitions.values().any(|it| it.key == key));
+            let is_overdue = slot.outages.is_overdue(now_ms, slot.rebuild_delay_ms);
+            if !std::mem::replace(&mut slot.is_given_up, is_overdue) && is_overdue {
+                return Ok(Some(Progress::Changed));
+            }
             match slot.outages.step(now_ms, image, &mut self.doubts) {
-                Command::Wait(_, Waiting::Probation(_) | Waiting::Retry)
-                    if !slot.is_given_up && slot.outages.is_overdue(now_ms, slot.rebuild_delay_ms) =>
-                {
-                    slot.is_given_up = true;
-                    return Ok(Some(Progress::Changed));
-                }
                 Command::Wait(pause_ms, _) => return Ok(Some(Progress::Wait(pause_ms))),
                 Command::Halt => return Ok(Some(Progress::Exit)),
                 Command::Close => slot.outages.closed(&slot.closed),

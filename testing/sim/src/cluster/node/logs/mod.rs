@@ -12,7 +12,7 @@ use metadata::Image;
 use metadata::image::Topic;
 use model::{BrokerEpoch, BrokerId, CLUSTER_METADATA, Offset, TopicPartition, Uuid};
 use node::PartitionKey;
-use node::checkpoints::{Checkpoint, Checkpointed, finish_close, finish_deletion};
+use node::checkpoints::{Checkpoint, Checkpointed, finish_deletion};
 use node::directories::{DirSlot as _, Doubts, Placement, superseded};
 use node::early_mark::EarlyMark;
 use node::kept::OpenedDir;
@@ -21,8 +21,8 @@ use node::sequences::RefusedBatches;
 use planted::Plant;
 use replication::{Durability, Replica, Woken};
 use storage::{
-    Cleaning, FolderKind, JournalContent, JournalKey, Log, LogDir, LogPlace, OffsetMap, PartitionFolder,
-    Random, Replayed, Shutdown, SimDisk,
+    Cleaning, FolderKind, JournalContent, JournalKey, Log, LogDir, OffsetMap, PartitionFolder, Random,
+    Replayed, Shutdown, SimDisk,
 };
 
 pub(super) use self::failures::Progress;
@@ -274,14 +274,9 @@ impl Logs {
         if self.get(key).is_none()
             && let Some(slot) = self.slot_for(image, key)
         {
-            let dir = self.log_dir(slot)?;
-            self.checkpointed(slot)?.forget_offsets(&tp).map_err(halt)?;
-            let log = Log::create(
-                place(&dir, &tp),
-                topic.id,
-                self.config.log_of(&tp),
-                log_time(now_ms),
-            );
+            let log =
+                self.checkpointed(slot)?
+                    .create_log(&tp, topic.id, self.config.log_of(&tp), log_time(now_ms));
             self.partitions
                 .insert(tp, Hosted::new(log.map_err(halt)?, topic.id, slot, Offset::ZERO));
             self.offline.remove(&key);
@@ -310,7 +305,7 @@ impl Logs {
         let members = |slot: &usize| self.partitions.values().filter(|it| it.slot == *slot).count();
         match placement {
             Placement::Wait => None,
-            Placement::Any | Placement::In(_) if self.offline.contains_key(&key) => None,
+            _ if placement.keeps_offline(self.offline.contains_key(&key)) => None,
             Placement::Any | Placement::Rebuild => self.dirs().map(|(slot, _)| slot).min_by_key(members),
             Placement::In(id) => self
                 .dirs()
@@ -374,14 +369,16 @@ impl Logs {
     }
 
     fn checkpoint(&mut self, slot: usize) -> Result<(), Halt> {
-        self.write_checkpoints(slot)?;
-        for hosted in self.partitions.values_mut().filter(|it| it.slot == slot) {
-            if let Some(point) = hosted.replica.staged_resume_point() {
-                point.put_in_place().map_err(halt)?;
-            }
-            hosted.replica.take_resume_point();
-        }
-        Ok(())
+        let members = self.partitions.values_mut().filter(|it| it.slot == slot);
+        let staged = members
+            .filter_map(|it| it.replica.staged_resume_point())
+            .collect();
+        self.checkpointed(slot)?
+            .write_recovery_points(staged)
+            .map_err(halt)?;
+        let members = self.partitions.values_mut().filter(|it| it.slot == slot);
+        members.for_each(|it| it.replica.take_resume_point());
+        self.write_checkpoints(slot)
     }
 
     fn checkpointed(&self, slot: usize) -> Result<DirReplicas<'_>, Halt> {
@@ -430,15 +427,14 @@ impl Logs {
             .map(|(slot, it)| (slot, it.log_dir.clone()))
             .collect::<Vec<_>>()
         {
-            self.checkpointed(slot)?.begin_close().map_err(halt)?;
+            let closing = self.checkpointed(slot)?.begin_close().map_err(halt)?;
             let mut ends = OffsetMap::new();
             for (tp, hosted) in self.partitions.extract_if(.., |_, hosted| hosted.slot == slot) {
                 let log = hosted.replica.into_log(&mut Vec::new());
                 ends.insert(tp, log.log_end_offset());
                 log.close().map_err(halt)?;
             }
-            finish_close(&dir, ends).map_err(halt)?;
-            dir.mark_clean_shutdown(epoch).map_err(halt)?;
+            closing.finish(&dir, ends, epoch).map_err(halt)?;
         }
         Ok(())
     }
@@ -487,13 +483,5 @@ impl Checkpointed for DirReplicas<'_> {
         self.partitions
             .get(partition)
             .is_some_and(|it| it.slot == self.slot)
-    }
-}
-
-fn place(dir: &LogDir, tp: &TopicPartition) -> LogPlace {
-    LogPlace {
-        disk: dir.disk().clone(),
-        dir: dir.partition_path(tp),
-        topic_partition: tp.clone(),
     }
 }

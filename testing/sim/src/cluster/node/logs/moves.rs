@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use metadata::Image;
 use node::checkpoints::Checkpointed as _;
 use node::early_mark::EarlyMark;
-use node::moves::{FutureLog, MoveSource, MovingReplica, leave_source, sync_source};
+use node::moves::{FutureLog, MoveSource, MovingReplica, assigned, leave_source, may_switch, sync_source};
 use node::truncation::ReplicaLock;
 use node::{PartitionKey, partition_in};
 use replication::Replica;
-use storage::{Assigned, FutureFate, JournalKey, LogCopy, LogDir, PartitionFolder, Switch, settle_moves};
+use storage::{FutureFate, JournalKey, LogCopy, LogDir, PartitionFolder, Switch, settle_moves};
 
 use super::{Hosted, Logs, Wakes, find};
 use crate::report::Moment;
@@ -36,21 +36,9 @@ impl Logs {
 
     /// Completes or discards the moves that a crash has interrupted.
     pub(super) fn settle_moves(&mut self, image: &Image) -> Result<(), Halt> {
-        let dirs: Vec<&LogDir> = self.dirs().map(|(_, dir)| &*dir.log_dir).collect();
-        let found = settle_moves(&dirs, dirs.len(), |tp| {
-            let topic = image.topics.by_name(&tp.topic)?;
-            let partition = topic
-                .partition(tp.partition)
-                .filter(|it| it.replicas.contains(&self.broker))?;
-            let recorded = partition.directory_of(self.broker);
-            let dir = self
-                .dirs()
-                .position(|(_, dir)| Some(dir.directory_id) == recorded);
-            Some(Assigned {
-                topic_id: topic.id,
-                dir,
-            })
-        });
+        let opened: Vec<_> = self.dirs().map(|(_, dir)| dir.clone()).collect();
+        let dirs: Vec<&LogDir> = opened.iter().map(|dir| &*dir.log_dir).collect();
+        let found = settle_moves(&dirs, dirs.len(), |tp| assigned(image, self.broker, &opened, tp));
         for found in found {
             match found.fate {
                 FutureFate::Resumes => drop(
@@ -102,7 +90,7 @@ impl Logs {
         let recorded = partition_in(image, key).and_then(|it| it.directory_of(self.broker));
         let is_recorded = self
             .dirs()
-            .any(|(slot, dir)| slot == target && Some(dir.directory_id) == recorded);
+            .any(|(slot, dir)| slot == target && may_switch(recorded, dir.directory_id));
         let is_cleaned = self.cleaning.as_ref().is_some_and(|(cleaned, _)| *cleaned == key);
         match self
             .moving
