@@ -32,7 +32,7 @@ pub(crate) use parts::Parts;
 use startup::Opened;
 
 /// How long a stop waits for requests that were started.
-const DRAIN_PATIENCE: Duration = Duration::from_secs(5);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A running node.
 pub struct Broker {
@@ -164,7 +164,7 @@ impl Broker {
             node.transactions().begin_stop();
             node.share_states().begin_stop();
             node.replicas().begin_stop();
-            network.stop(DRAIN_PATIENCE);
+            network.stop(DRAIN_TIMEOUT);
         }
         self.parts.stop(Logs::Close);
         if let Some(network) = self.cluster_network {

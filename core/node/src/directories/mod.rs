@@ -92,8 +92,8 @@ pub enum Placement {
 }
 
 impl Placement {
-    /// Whether a replica that `is_offline` stays so: it waits for its directory, unless that is lost.
-    pub fn keeps_offline(self, is_offline: bool) -> bool {
-        is_offline && self != Placement::Rebuild
+    /// Whether a replica that is offline stays so: it waits for its directory, unless that is lost.
+    pub fn keeps_offline(self) -> bool {
+        self != Placement::Rebuild
     }
 }

@@ -25,7 +25,7 @@ use wire::messages::incremental_alter_configs::{
 use super::looking::of_cluster;
 
 /// For how long an answer is waited for, and then the metadata that shows it.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The steps that were refused, with the reason.
 pub(super) type Refused = BTreeMap<TopicPartition, String>;
@@ -48,7 +48,7 @@ pub(super) async fn begin(node: &Arc<Node>, image: &Image, steps: &[Step]) -> Re
     let taken = || steps.iter().filter(|step| !refused.contains_key(&step.partition));
     let shown = node.metadata.wait_for(|now| taken().all(|step| shows(now, step)));
     // Somebody else may have changed a partition again.
-    drop(timeout(PATIENCE, shown).await);
+    drop(timeout(TIMEOUT, shown).await);
     Ok(refused)
 }
 
@@ -118,7 +118,7 @@ async fn reassign(
         topics,
         ..AlterPartitionReassignmentsRequest::default()
     };
-    let answer = node.cluster.ask_controller(PATIENCE, build).await;
+    let answer = node.cluster.ask_controller(TIMEOUT, build).await;
     let answer = answer.map_err(|error| error.to_string())?;
     check(answer.error_code, answer.error_message.as_deref())?;
     for topic in &answer.responses {
@@ -150,7 +150,7 @@ async fn elect(node: &Arc<Node>, steps: &[Step], refused: &mut Refused) -> Resul
         topic_partitions: Some(topics.collect()),
         ..ElectLeadersRequest::default()
     };
-    let answer = node.cluster.ask_controller(PATIENCE, move |_| request).await;
+    let answer = node.cluster.ask_controller(TIMEOUT, move |_| request).await;
     let answer = answer.map_err(|error| error.to_string())?;
     check(answer.error_code, None)?;
     for topic in &answer.replica_election_results {
@@ -175,7 +175,7 @@ async fn shift(node: &Arc<Node>, broker: BrokerId, path: &str, name: &TopicParti
     };
     let answer = node
         .cluster
-        .ask_broker(broker, Lane::Balancing, PATIENCE, move |_| request);
+        .ask_broker(broker, Lane::Balancing, TIMEOUT, move |_| request);
     let answer = answer.await.map_err(|error| error.to_string())?;
     for result in answer.results.iter().flat_map(|topic| &topic.partitions) {
         check(result.error_code, None)?;
@@ -199,12 +199,12 @@ pub(super) async fn set_for_cluster(node: &Arc<Node>, name: &str, value: &str) -
         }],
         validate_only: false,
     };
-    let answer = node.cluster.ask_controller(PATIENCE, move |_| request).await;
+    let answer = node.cluster.ask_controller(TIMEOUT, move |_| request).await;
     let answer = answer.map_err(|error| error.to_string())?;
     for result in &answer.responses {
         check(result.error_code, result.error_message.as_deref())?;
     }
     let shown = node.metadata.wait_for(|now| of_cluster(now, name) == value);
-    drop(timeout(PATIENCE, shown).await);
+    drop(timeout(TIMEOUT, shown).await);
     Ok(())
 }

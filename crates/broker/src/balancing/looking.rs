@@ -16,7 +16,7 @@ use wire::messages::describe_log_dirs::{
 };
 
 /// For how long one broker is waited for.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What is set for all brokers under a name; empty where nothing is.
 pub(super) fn of_cluster<'a>(image: &'a Image, name: &str) -> &'a str {
@@ -94,7 +94,7 @@ async fn ask_all(
     for broker in cluster.brokers().filter(|broker| broker.is_active()) {
         match node
             .cluster
-            .ask_broker(broker.id, Lane::Balancing, PATIENCE, build)
+            .ask_broker(broker.id, Lane::Balancing, TIMEOUT, build)
             .await
         {
             Ok(answer) if answer.error_code == 0 => answers.push((broker.id, answer)),

@@ -24,7 +24,7 @@ const SYNCS_EVERY: Duration = Duration::from_secs(9);
 /// For how long sizes are gone by: with many replicas they cost more than a plan.
 const SIZES_LAST: Duration = Duration::from_secs(5);
 /// For how long a move waits for a target that is down: a restart shall not cost what has been copied.
-const TARGET_PATIENCE: Duration = Duration::from_secs(45);
+const TARGET_TIMEOUT: Duration = Duration::from_secs(45);
 /// For how long a partition is passed over whose step was refused.
 const REFUSAL_LASTS: Duration = Duration::from_secs(15);
 /// Between two lines of the log about what is in the way.
@@ -309,7 +309,7 @@ impl Rounds {
             if step.purpose == Purpose::TargetDown {
                 let since = before.get(&step.partition).copied().unwrap_or_else(Instant::now);
                 self.orphaned.insert(step.partition.clone(), since);
-                if since.elapsed() < TARGET_PATIENCE {
+                if since.elapsed() < TARGET_TIMEOUT {
                     continue;
                 }
             }

@@ -9,7 +9,7 @@ use broker_config::storage_dirs::OpenedDir;
 use model::BrokerEpoch;
 
 use crate::balancing::Balancing;
-use crate::lifecycle::Lifecycle;
+use crate::lifecycle::HeartbeatThread;
 
 /// What a stop does with the partitions' logs.
 #[derive(Clone, Copy)]
@@ -24,7 +24,7 @@ pub(super) enum Logs {
 pub(crate) struct Parts {
     pub(crate) node: Arc<Node>,
     pub(super) controller: ControllerThread,
-    pub(super) lifecycle: Option<Lifecycle>,
+    pub(super) lifecycle: Option<HeartbeatThread>,
     pub(super) balancing: Option<Balancing>,
     pub(crate) broker_epoch: BrokerEpoch,
     /// The directories whose `meta.properties` have no ids yet.

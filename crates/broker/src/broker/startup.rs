@@ -34,7 +34,9 @@ use wire::messages::broker_registration::BrokerRegistrationRequest;
 use super::parts::Parts;
 use crate::after_recovery;
 use crate::balancing::Balancing;
-use crate::lifecycle::{Lifecycle, QUESTION, load_in_time, register, register_controller, wait_for_quorum};
+use crate::lifecycle::{
+    HeartbeatThread, QUESTION, load_in_time, register, register_controller, wait_for_quorum,
+};
 use crate::probes::{Progress, Step};
 use crate::start_error::StartError;
 
@@ -177,8 +179,8 @@ impl Opened {
         node.share_partitions().start(arrivals, halt)?;
         // The thread that acts ends after this one at the earliest.
         let _ = self.parts.controller.loader.install(listeners).blocking_recv();
-        self.parts.lifecycle = Some(Lifecycle::start(&node, epoch, registration, me)?);
-        Lifecycle::wait_until_serving(&node)?;
+        self.parts.lifecycle = Some(HeartbeatThread::start(&node, epoch, registration, me)?);
+        HeartbeatThread::wait_until_serving(&node)?;
         // The coordinators come last, and the first client may ask for one.
         self.parts.controller.loader.settle();
         self.parts.balancing = Some(Balancing::start(&node)?);

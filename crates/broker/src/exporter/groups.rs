@@ -18,7 +18,7 @@ use wire::messages::list_offsets::{
 use super::partitions::Ends;
 
 /// How long another broker may take to say where its partitions end. Who does not say it leaves its lags out.
-const PATIENCE: Duration = Duration::from_secs(2);
+const TIMEOUT: Duration = Duration::from_secs(2);
 /// What ListOffsets calls the end.
 const LATEST: i64 = -1;
 
@@ -184,7 +184,7 @@ fn ask(
     node.peers.ask(
         &address,
         Lane::Clients,
-        PATIENCE,
+        TIMEOUT,
         |_| request,
         move |answer| {
             drop(sender.send(answer.ok().map(|(_, response)| response)));

@@ -17,7 +17,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use super::fill;
 
 /// A collector that takes longer is gone.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 const JSON: &str = "application/json";
 const PROTOBUF: &str = "application/x-protobuf";
@@ -146,7 +146,7 @@ async fn send(collector: &Arc<Collector>, content_type: &'static str, body: Byte
                 method: "POST",
                 target: &collector.path,
                 body: Some((content_type, &body)),
-                timeout: PATIENCE,
+                timeout: TIMEOUT,
             };
             let _ = done.send(collector.client.send(&request));
         })?;

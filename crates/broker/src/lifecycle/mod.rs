@@ -158,12 +158,12 @@ fn tell_unanswered(error: &Unanswered) {
 }
 
 /// The heartbeat thread.
-pub(crate) struct Lifecycle {
+pub(crate) struct HeartbeatThread {
     intent: watch::Sender<Intent>,
     thread: JoinHandle<()>,
 }
 
-impl Lifecycle {
+impl HeartbeatThread {
     /// Starts the thread: the broker wants to serve, and does as soon as the controller lets it. Returns once this node
     /// knows that it does.
     pub(crate) fn start(
@@ -171,7 +171,7 @@ impl Lifecycle {
         epoch: BrokerEpoch,
         registration: BrokerRegistrationRequest,
         controller: Option<ControllerRegistrationRequest>,
-    ) -> std::io::Result<Lifecycle> {
+    ) -> std::io::Result<HeartbeatThread> {
         let (intent, intents) = watch::channel(Intent::Serve);
         let heartbeats = Heartbeats {
             node: node.clone(),
@@ -187,7 +187,7 @@ impl Lifecycle {
                 let _guard = guard;
                 runtime.block_on(heartbeats.run());
             })?;
-        Ok(Lifecycle { intent, thread })
+        Ok(HeartbeatThread { intent, thread })
     }
 
     /// Waits until this node knows that its broker serves.

@@ -22,7 +22,7 @@ use super::ask::{ClusterClient, Unanswered};
 /// Any client can ask for topics that cannot be made, thousands in one request.
 static REFUSALS: LogLimit = LogLimit::new();
 /// For how long the controller is waited for.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// For how long this node may take to act on what was made elsewhere.
 const ACTED_ON: Duration = Duration::from_secs(5);
 
@@ -47,7 +47,7 @@ pub async fn create(
     let names: Vec<Arc<str>> = topics.iter().map(|topic| Arc::from(&*topic.name)).collect();
     let request = CreateTopicsRequest {
         topics,
-        timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
+        timeout_ms: i32::try_from(TIMEOUT.as_millis()).unwrap_or(i32::MAX),
         ..CreateTopicsRequest::default()
     };
     let answer = ask(cluster, client, request).await;
@@ -100,7 +100,7 @@ async fn ask(
     request: CreateTopicsRequest,
 ) -> Result<CreateTopicsResponse, Unanswered> {
     let Some(client) = client else {
-        return cluster.ask_controller(PATIENCE, |_| request).await;
+        return cluster.ask_controller(TIMEOUT, |_| request).await;
     };
     // The client waits for something else than this, and asks again.
     if !cluster.controller.is_active() && cluster.controller_address().is_none() {
@@ -115,7 +115,7 @@ async fn ask(
     if cluster.controller.is_active() {
         return answer.await;
     }
-    let answer = timeout(PATIENCE, answer).await;
+    let answer = timeout(TIMEOUT, answer).await;
     answer.unwrap_or_else(|_| {
         Err(Unanswered::Failed(
             "the request to the controller timed out".to_owned(),

@@ -21,7 +21,7 @@ use wire::{ApiKey, EncodeError, Message, Reader, Request, Writer};
 use super::ask::{ClusterClient, Unanswered};
 
 /// For how long a controller is looked for: `request.timeout.ms` of brokers, as Apache Kafka has it.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 /// The pause between two attempts.
 const BACK_OFF: Duration = Duration::from_millis(50);
 /// A request that a controller had for so long without an answer is not repeated: it may be what it died of.
@@ -76,7 +76,7 @@ impl ClusterClient {
 
     /// Brings a request to the controller, and its answer back once this node has acted on what that tells of.
     pub async fn forward_frame(&self, connection: &Arc<ConnectionInfo>, frame: Bytes) -> Forwarded {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + TIMEOUT;
         if frame.len().saturating_add(ENVELOPE_BYTES) > self.config.network.socket_request_max_bytes {
             return Forwarded::Lost("request too large to forward to the controller");
         }
@@ -108,9 +108,7 @@ impl ClusterClient {
                 std::net::IpAddr::V6(ip) => Bytes::copy_from_slice(&ip.octets()),
             },
         };
-        let answer = self
-            .peers
-            .answer(&address, Lane::Forwarded, PATIENCE, |_| request);
+        let answer = self.peers.answer(&address, Lane::Forwarded, TIMEOUT, |_| request);
         let response = answer.await.ok()?;
         if response.error_code == ErrorCode::NotController.code() {
             return None;

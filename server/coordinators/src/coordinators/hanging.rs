@@ -27,7 +27,7 @@ use super::transactions::MarkerChannel;
 /// So many checks for time-outs may pass before a transaction is suspected: its coordinator comes first.
 const MARGIN_CHECKS: i64 = 3;
 /// For how long a coordinator, or the replicas of markers, are waited for.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// So many suspects are asked about at once.
 const ASKED_MAX: usize = 1_000;
 /// Those in which a coordinator will still write markers.
@@ -110,14 +110,14 @@ async fn ask_all(channel: &MarkerChannel, suspects: &[Suspect]) -> Option<Owed> 
         };
         let listed = channel
             .cluster
-            .ask_broker(broker, Lane::Clients, PATIENCE, |_| list)
+            .ask_broker(broker, Lane::Clients, TIMEOUT, |_| list)
             .await;
         let transactional_ids = ids_of(listed.ok()?, &led)?;
         if !transactional_ids.is_empty() {
             let describe = DescribeTransactionsRequest { transactional_ids };
             let described = channel
                 .cluster
-                .ask_broker(broker, Lane::Clients, PATIENCE, |_| describe)
+                .ask_broker(broker, Lane::Clients, TIMEOUT, |_| describe)
                 .await;
             owed.extend(owed_by(&described.ok()?)?);
         }
@@ -166,7 +166,7 @@ async fn abort(channel: &MarkerChannel, hanging: &[&Suspect]) {
         append(&channel.groups, partition, seen.producer(), end)
     };
     let fates = hanging.iter().map(begin).collect();
-    for ((partition, seen), code) in hanging.iter().zip(codes(fates, sleep(PATIENCE)).await) {
+    for ((partition, seen), code) in hanging.iter().zip(codes(fates, sleep(TIMEOUT)).await) {
         // A marker whose replicas are late is in the log all the same.
         if !matches!(code, ErrorCode::None | ErrorCode::RequestTimedOut) {
             continue;

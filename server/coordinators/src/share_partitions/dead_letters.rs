@@ -27,7 +27,7 @@ use super::letter::{Copying, Letters};
 /// The most letters in one batch.
 const LETTERS_MAX: i64 = 1_000;
 /// For how long a broker or the controller is waited for.
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 /// After an attempt that failed; then twice that, up to the longest.
 const FIRST_PAUSE: Duration = Duration::from_millis(100);
 const LONGEST_PAUSE: Duration = Duration::from_secs(5);
@@ -191,10 +191,10 @@ async fn create(all: &Arc<SharePartitions>, name: &Arc<str>) -> Result<(), Strin
                 .into(),
             ..CreatableTopic::default()
         }],
-        timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
+        timeout_ms: i32::try_from(TIMEOUT.as_millis()).unwrap_or(i32::MAX),
         ..CreateTopicsRequest::default()
     };
-    let answer = all.cluster.ask_controller(PATIENCE, |_| request).await;
+    let answer = all.cluster.ask_controller(TIMEOUT, |_| request).await;
     for topic in answer
         .map_err(|error| format!("topic creation failed: {error}"))?
         .topics
@@ -211,7 +211,7 @@ async fn create(all: &Arc<SharePartitions>, name: &Arc<str>) -> Result<(), Strin
         .metadata
         .wait_for(|image| image.topics.by_name(name).is_some());
     // Late is better than never: the next attempt finds it.
-    let _ = timeout(PATIENCE, is_there).await;
+    let _ = timeout(TIMEOUT, is_there).await;
     Ok(())
 }
 
@@ -219,7 +219,7 @@ async fn produce(all: &Arc<SharePartitions>, target: Target, batch: Bytes) -> Re
     let request = ProduceRequest {
         transactional_id: None,
         acks: -1,
-        timeout_ms: i32::try_from(PATIENCE.as_millis()).unwrap_or(i32::MAX),
+        timeout_ms: i32::try_from(TIMEOUT.as_millis()).unwrap_or(i32::MAX),
         topic_data: vec![TopicProduceData {
             name: (&*target.name).into(),
             topic_id: target.id,
@@ -232,7 +232,7 @@ async fn produce(all: &Arc<SharePartitions>, target: Target, batch: Bytes) -> Re
     };
     let answer = all
         .cluster
-        .ask_broker(target.leader, Lane::DeadLetters, 2 * PATIENCE, |_| request)
+        .ask_broker(target.leader, Lane::DeadLetters, 2 * TIMEOUT, |_| request)
         .await;
     let answer = answer.map_err(|error| error.to_string())?;
     let partition = answer

@@ -22,7 +22,7 @@ use super::connection::Accepted;
 use crate::request::Proof;
 
 /// How long a handshake may take (bad input 6).
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// Handshakes at one time, and at least so many however few connections there may be.
 const PLACES_MAX: usize = 1024;
 const PLACES_MIN: usize = 16;
@@ -166,7 +166,7 @@ impl Handshakes {
         );
         let late = || HandshakeError::Io(io::ErrorKind::TimedOut.into());
         let outcome = tokio::select! {
-            outcome = tokio::time::timeout(PATIENCE, self.shake_hands(accepted)) => outcome.unwrap_or_else(|_| Err(late())),
+            outcome = tokio::time::timeout(TIMEOUT, self.shake_hands(accepted)) => outcome.unwrap_or_else(|_| Err(late())),
             _ = lost => Err(late()),
         };
         self.state.lock().under_way.remove(&id);

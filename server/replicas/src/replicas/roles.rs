@@ -190,7 +190,7 @@ impl Replicas {
             let placement = hosted.is_none().then(|| self.with_doubts(place));
             // One that only lacked space or descriptors is tried again.
             let is_offline = matches!(known, Some(Hosted::Offline)) && !self.unhosted.lock().contains(&key);
-            if placement.is_some_and(|it| it.keeps_offline(is_offline)) {
+            if is_offline && placement.is_some_and(Placement::keeps_offline) {
                 continue;
             }
             jobs.push(Job {

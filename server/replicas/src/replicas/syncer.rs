@@ -19,7 +19,7 @@ use super::partition::HostedPartition;
 use super::waiting::Wakes;
 
 /// How long what nobody waits for may stay undurable, and the watermark behind it.
-const PATIENCE: Duration = Duration::from_millis(10);
+const MAX_DELAY: Duration = Duration::from_millis(10);
 
 /// How long a sync waits for a descriptor before it tries again.
 const SHORTAGE: Duration = Duration::from_millis(100);
@@ -57,7 +57,7 @@ impl SyncQueue {
             SyncNeed::Patient => {
                 self.patient.push(partition.clone());
                 let is_first = self.patient_until.is_none();
-                self.patient_until.get_or_insert(now + PATIENCE);
+                self.patient_until.get_or_insert(now + MAX_DELAY);
                 is_first
             }
             SyncNeed::Waiting => {
@@ -372,12 +372,12 @@ mod tests {
         let (_fixture, [one, two]) = partitions();
         let (mut waits, began) = (SyncQueue::default(), Instant::now());
         assert!(queue(&mut waits, &one, SyncNeed::Patient, began));
-        assert!(!queue(&mut waits, &two, SyncNeed::Patient, began + PATIENCE / 2));
-        assert!(!waits.has_work(began + PATIENCE / 2));
-        assert_eq!(taken(&mut waits, began + PATIENCE / 2), [0; 0]);
-        assert!(waits.has_work(began + PATIENCE));
-        assert_eq!(taken(&mut waits, began + PATIENCE), [0, 1]);
-        assert!(!waits.has_work(began + 9 * PATIENCE));
+        assert!(!queue(&mut waits, &two, SyncNeed::Patient, began + MAX_DELAY / 2));
+        assert!(!waits.has_work(began + MAX_DELAY / 2));
+        assert_eq!(taken(&mut waits, began + MAX_DELAY / 2), [0; 0]);
+        assert!(waits.has_work(began + MAX_DELAY));
+        assert_eq!(taken(&mut waits, began + MAX_DELAY), [0, 1]);
+        assert!(!waits.has_work(began + 9 * MAX_DELAY));
         assert!(
             queue(&mut waits, &one, SyncNeed::Patient, began),
             "it may be queued again"
@@ -394,7 +394,7 @@ mod tests {
         assert!(!queue(&mut waits, &two, SyncNeed::Patient, now));
         assert!(waits.has_work(now));
         assert_eq!(taken(&mut waits, now), [1]);
-        assert_eq!(taken(&mut waits, now + PATIENCE), [0]);
+        assert_eq!(taken(&mut waits, now + MAX_DELAY), [0]);
     }
 
     #[test]

@@ -1,3 +1,5 @@
+//! A share partition against the responses of its coordinator.
+
 use share::{AcquireMode, Content, Verdict};
 
 use super::*;

@@ -33,7 +33,7 @@ use crate::handlers::groups::{own, text};
 use crate::handlers::{Refusable, Refusal};
 
 /// For how long a leader is waited for.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 /// What ListOffsets calls the end, and who asks as a consumer does.
 const LATEST: i64 = -1;
 const CONSUMER: i32 = -1;
@@ -211,7 +211,7 @@ async fn ends(node: &Arc<Node>, image: &Image, states: &BTreeMap<PartitionId, Sh
         let request = ends_request(image, partitions);
         let answer = node
             .cluster
-            .ask_broker(leader, Lane::Clients, PATIENCE, |_| request)
+            .ask_broker(leader, Lane::Clients, TIMEOUT, |_| request)
             .await;
         for topic in answer.map(|response| response.topics).unwrap_or_default() {
             let id = id_of(image, &topic.name);

@@ -16,7 +16,7 @@ use wire::messages::add_partitions_to_txn::{
 use crate::dispatch::{Node, steady_ms};
 
 /// For how long the coordinator is waited for.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How partitions come into a transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,7 +94,7 @@ async fn ask(
     };
     let answer = tokio::select! {
         biased;
-        answer = node.cluster.ask_broker(coordinator, lane, PATIENCE, |_| request) => answer,
+        answer = node.cluster.ask_broker(coordinator, lane, TIMEOUT, |_| request) => answer,
         _ = node.metadata.wait_for(is_replaced) => return all(ErrorCode::NotCoordinator),
     };
     let Ok(answer) = answer else {

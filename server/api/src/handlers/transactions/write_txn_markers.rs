@@ -23,7 +23,7 @@ use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, Reque
 
 /// For how long the replicas are waited for. Less than coordinators wait, so that they hear of the other partitions; not
 /// much less, for a follower that is slower than this lets no marker be confirmed.
-const PATIENCE_MS: i64 = 25_000;
+const TIMEOUT_MS: i64 = 25_000;
 
 /// The handler.
 pub struct WriteTxnMarkers;
@@ -55,7 +55,7 @@ impl Handler for WriteTxnMarkers {
             markers: markers.collect(),
         };
         let replicas = node.replicas().clone();
-        let deadline_ms = steady_ms().saturating_add(PATIENCE_MS);
+        let deadline_ms = steady_ms().saturating_add(TIMEOUT_MS);
         let answer = async move {
             let codes = codes(waiting, replicas.timers().reached(deadline_ms)).await;
             let topics = response.markers.iter_mut().flat_map(|marker| &mut marker.topics);

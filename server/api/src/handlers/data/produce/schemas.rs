@@ -19,7 +19,7 @@ use super::answer::failed;
 use super::{Append, note_refused};
 
 /// How long one request waits for the registry in all.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 /// So many ids are asked for before a batch is read again.
 const QUESTIONS_MAX: usize = 64;
 /// So many records of a batch are named.
@@ -46,7 +46,7 @@ impl Checks {
         Box::new(Checks {
             answers: HashMap::new(),
             questions: Vec::new(),
-            deadline: Instant::now() + PATIENCE,
+            deadline: Instant::now() + TIMEOUT,
         })
     }
 

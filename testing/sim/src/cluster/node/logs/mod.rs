@@ -305,7 +305,7 @@ impl Logs {
         let members = |slot: &usize| self.partitions.values().filter(|it| it.slot == *slot).count();
         match placement {
             Placement::Wait => None,
-            _ if placement.keeps_offline(self.offline.contains_key(&key)) => None,
+            _ if self.offline.contains_key(&key) && placement.keeps_offline() => None,
             Placement::Any | Placement::Rebuild => self.dirs().map(|(slot, _)| slot).min_by_key(members),
             Placement::In(id) => self
                 .dirs()
