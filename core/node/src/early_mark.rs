@@ -31,16 +31,20 @@ enum State {
 }
 
 impl EarlyMark {
-    /// Looks for the file of a log. If the disk cannot tell, it counts as present.
+    /// Whether a partition directory has the file. If the disk cannot tell, it counts as present.
+    pub(crate) fn exists(disk: &dyn Disk, dir: &Path) -> bool {
+        disk.exists(&dir.join(COUNTED_EARLY)).unwrap_or(true)
+    }
+
+    /// Looks for the file of a log.
     pub fn of(log: &Log) -> EarlyMark {
-        let path = log.dir().join(COUNTED_EARLY);
         EarlyMark {
-            state: match log.disk().exists(&path).unwrap_or(true) {
+            state: match EarlyMark::exists(&**log.disk(), log.dir()) {
                 true => State::NeededUntil(None),
                 false => State::Absent,
             },
             disk: Arc::clone(log.disk()),
-            path,
+            path: log.dir().join(COUNTED_EARLY),
         }
     }
 

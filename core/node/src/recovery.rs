@@ -14,6 +14,8 @@ use storage::{
     LogPlace, OffsetMap, OpenError, PartitionFolder, PartitionMetadata, RecoveryReport, Shortage, Shutdown,
 };
 
+use crate::early_mark::EarlyMark;
+
 /// What becomes of a partition directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Fate {
@@ -147,12 +149,14 @@ impl Recovery<'_> {
             compacted_upto: offset_of(&all.compacted, partition),
             shutdown: self.shutdown,
         };
+        // The topic may have changed to `fsync` since its last records were written.
+        let was_cached = durability == Durability::PageCache || EarlyMark::exists(&*place.disk, &place.dir);
         let known = Known {
             journal: &self.journal.rows(key),
-            committed: match durability {
-                Durability::Fsync => self.high_watermark(partition),
+            committed: match was_cached {
+                false => self.high_watermark(partition),
                 // Above the recovery point, a power failure may take what was acknowledged: that is no corruption.
-                Durability::PageCache => self.high_watermark(partition).min(checkpoint.recovery_point),
+                true => self.high_watermark(partition).min(checkpoint.recovery_point),
             },
             whole_bytes: self.whole_bytes / all.recovery_points.len().max(1) as u64,
         };

@@ -547,6 +547,33 @@ mod tests {
         (fixture, metadata, sound, whole)
     }
 
+    // Found by the simulator: the replica kept the hole, and rejoined the ISR with it.
+    #[test]
+    fn records_lost_from_the_page_cache_are_no_compaction_gap_after_a_change_to_fsync() {
+        let (mut fixture, folder) = stopped();
+        fixture.open().unwrap();
+        fixture.set("orders", "internal.segment.bytes", "1500");
+        fixture.set("orders", "durability", "pagecache");
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        for _ in 0..3 {
+            append_value(&orders, Acks::Leader, &[b'x'; 1000]).unwrap();
+        }
+        orders.dir().checkpoint(Checkpoint::HighWatermarks).unwrap();
+        drop(orders);
+        fixture.kill();
+        fixture.set("orders", "cleanup.policy", "compact");
+        fixture.set("orders", "durability", "fsync");
+        std::fs::write(
+            folder.with_file_name("recovery-point-offset-checkpoint"),
+            "0\n0\n",
+        )
+        .unwrap();
+        std::fs::write(folder.join("00000000000000000001.log"), b"").unwrap();
+        fixture.open().unwrap();
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        assert_eq!(orders.bounds(), Some((Offset(0), Offset(1))));
+    }
+
     // Otherwise it could be elected after a crash of all brokers, and make the intact replicas truncate.
     #[test]
     fn a_replica_with_a_damaged_batch_above_its_checkpoint_may_not_lead() {
