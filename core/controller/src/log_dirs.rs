@@ -98,8 +98,10 @@ impl Context<'_> {
         if directory == DIRECTORY_LOST && !partition.isr.iter().any(takes_over) {
             return None;
         }
-        // What lay in a directory that is gone was made anew, empty: it has nothing of what made it eligible.
+        // Apache Kafka's broker re-creates the replicas of a lost directory, empty. Ours gives up its eligibility before that, so
+        // this may be a complete replica whose move has failed.
         let is_same_replica = before == directory
+            || broker.tells_durable_end()
             || matches!(before, DIRECTORY_MIGRATING | DIRECTORY_UNASSIGNED)
             || broker.log_dirs.contains(&before);
         let mut change = Change::new(self, Presence::default(), (topic, index, partition));

@@ -348,6 +348,31 @@ heartbeat 2 stop-now
     );
 }
 
+// Found by the simulator: the other eligible replica lost its disk, and its empty log was elected.
+#[test]
+fn a_replica_stays_eligible_when_the_target_of_its_move_fails() {
+    check(
+        2,
+        "\
+topic t 1,2 min.insync.replicas=2
+    t: 1 leads, in sync 1 2
+register 1 gracchus in 1,77 again
+    registered
+    broker 1 serves
+place 1 t 77
+    noted
+    t: 1 leads, in sync 1 2
+heartbeat 1 serve offline=77
+    serves
+    broker 1 serves
+    t: 2 leads, in sync 2, eligible 1
+place 1 t 1
+    noted
+    t: 2 leads, in sync 2, eligible 1
+",
+    );
+}
+
 #[test]
 fn brokers_that_ended_together_leave_nothing_to_one_that_does_not_come_back() {
     check(

@@ -197,6 +197,12 @@ impl Stage {
         if let [.., "in", place] | [.., "in", place, "again"] = how {
             joining.log_dirs = numbers(place).map(directory).collect();
         }
+        if how.contains(&"gracchus") {
+            let levels = metadata::image::LevelRange { min: 0, max: 1 };
+            joining
+                .features
+                .insert(metadata::image::REPLICATION.into(), levels);
+        }
         if let [.., "again"] = how {
             let broker = self
                 .cluster
