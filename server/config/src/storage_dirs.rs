@@ -400,6 +400,20 @@ mod tests {
     use super::*;
     use crate::format::{FormatOptions, format};
 
+    struct Online;
+
+    impl node::directories::DirSlot for Online {
+        fn ids(&self) -> impl Iterator<Item = Uuid> {
+            std::iter::empty()
+        }
+        fn is_online(&self) -> bool {
+            true
+        }
+        fn is_given_up(&self) -> bool {
+            false
+        }
+    }
+
     #[test]
     fn a_process_that_ends_before_it_notes_its_registration_has_kept_what_was_there() {
         let disk: Arc<dyn Disk> = Arc::new(SimDisk::new(3));
@@ -427,6 +441,7 @@ mod tests {
             images.each_ref().map(|image| {
                 Kept::of(
                     &dirs.log_dirs,
+                    &[Online],
                     image,
                     config.node_id,
                     config.logs.durability,
