@@ -142,6 +142,9 @@ fn simulate(rest: &[String], slice: &Range<u64>) -> Result<(bool, String)> {
         .output()
         .context("cannot run the simulator")?;
     let told = String::from_utf8_lossy(&ended.stdout);
+    if !ended.status.success() {
+        print!("{told}");
+    }
     let last = told.lines().last().map(|line| line.replace('\t', " "));
     let figures = last.unwrap_or_else(|| format!("it ended with {}", ended.status));
     Ok((ended.status.success(), figures))

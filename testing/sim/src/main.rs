@@ -19,13 +19,13 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 const HELP: &str = "gracchus-sim [OPTIONS]
 
-  --seeds N          how many (default 1000)
-  --from N           the first (default 0)
-  --steps N          for how long things fail on one node, in steps of 25 ms
-  --cluster NODES    several nodes
-  --seconds N        for how long things fail in a cluster
-  --plant FAULT      with a fault that has to be found
-  --plants           with each fault in turn, where it can show; --seeds says within how many (default 20000)
+  --seeds N          number of seeds (default 1000); with 1, a trace goes to stderr
+  --from N           first seed (default 0)
+  --cluster NODES    number of nodes, usually 3 or 5; without it, a single node
+  --seconds N        how long faults are injected into a cluster (default 8)
+  --steps N          the same for a single node, in steps of 25 ms (default 300)
+  --plant BUG        enable a planted bug, and succeed if a seed finds it
+  --plants           do that for each bug, within --seeds (default 20000)
 ";
 
 /// Seeds within which each fault has to be found, unless the arguments say.
@@ -69,9 +69,16 @@ impl Arguments {
 
     /// The arguments that run a seed again.
     fn again(&self) -> String {
-        match self.cluster {
+        let world = match self.cluster {
             None => format!("--steps {}", self.options.steps),
             Some(nodes) => format!("--cluster {nodes} --seconds {}", self.seconds),
+        };
+        match Plant::ALL
+            .iter()
+            .find(|(_, plant)| Some(*plant) == self.options.planted)
+        {
+            Some((name, _)) => format!("{world} --plant {name}"),
+            None => world,
         }
     }
 }
@@ -115,25 +122,32 @@ fn arguments(mut words: impl Iterator<Item = String>) -> Result<Arguments, Strin
         match word.as_str() {
             "--seeds" => arguments.seeds = Some(number()?),
             "--from" => arguments.from = number()?,
-            "--steps" => arguments.options.steps = small(number()?)?,
-            "--cluster" => arguments.cluster = Some(small(number()?)?),
-            "--seconds" => arguments.seconds = small(number()?)?,
+            "--steps" => arguments.options.steps = small(&word, number()?)?,
+            "--cluster" if !(1..=9).contains(&number()?) => {
+                return Err(format!("{word} takes 1 to 9 nodes, not {value}"));
+            }
+            "--cluster" => arguments.cluster = Some(small(&word, number()?)?),
+            "--seconds" => arguments.seconds = small(&word, number()?)?,
             "--plant" => arguments.options.planted = Some(plant(&value)?),
-            _ => return Err(format!("no option {word}")),
+            _ => return Err(format!("unknown option {word}; see --help")),
         }
+    }
+    let seeds = arguments.seeds.unwrap_or(SEEDS_FOR_A_PLANT);
+    if seeds == 0 || arguments.from.checked_add(seeds).is_none() {
+        return Err("--from and --seeds must name at least one seed, and none above 2^64 - 2".to_owned());
     }
     Ok(arguments)
 }
 
-fn small<T: TryFrom<u64, Error = std::num::TryFromIntError>>(number: u64) -> Result<T, String> {
-    T::try_from(number).map_err(|error| error.to_string())
+fn small<T: TryFrom<u64>>(flag: &str, number: u64) -> Result<T, String> {
+    T::try_from(number).map_err(|_| format!("{flag} {number} is too large"))
 }
 
 fn plant(name: &str) -> Result<Plant, String> {
     let found = Plant::ALL.iter().find(|(known, _)| *known == name);
     found.map(|(_, plant)| *plant).ok_or_else(|| {
         let all: Vec<_> = Plant::ALL.iter().map(|(name, _)| *name).collect();
-        format!("no fault {name}: there are {}", all.join(", "))
+        format!("unknown bug {name}; the planted bugs are {}", all.join(", "))
     })
 }
 
@@ -157,14 +171,14 @@ fn campaign(arguments: &Arguments) -> ExitCode {
                 let Some(plant) = arguments.options.planted else {
                     return ExitCode::FAILURE;
                 };
-                println!("the planted fault {plant:?} was found by seed {seed}");
+                println!("the planted bug {plant:?} was found by seed {seed}");
                 return ExitCode::SUCCESS;
             }
         }
     }
     let of_cluster = match arguments.cluster {
         Some(_) => format!(
-            ", {} leaders, {} logs cut, {} transactions committed, {} aborted, {} rebalances, {} share acknowledgements, \
+            ", {} leaders, {} truncations, {} transactions committed, {} aborted, {} rebalances, {} share acknowledgements, \
              {} moves, {} directories back, {} new disks, {} changes of voters",
             sum.elections,
             sum.cuts,
@@ -195,7 +209,7 @@ fn campaign(arguments: &Arguments) -> ExitCode {
         }
         None => ExitCode::SUCCESS,
         Some(plant) => {
-            println!("the planted fault {plant:?} was not found");
+            println!("the planted bug {plant:?} was not found");
             ExitCode::FAILURE
         }
     }
@@ -204,13 +218,13 @@ fn campaign(arguments: &Arguments) -> ExitCode {
 /// Looks for each fault until it is found. Rows for a ledger begin with a tab.
 fn plant_all(mut arguments: Arguments) -> ExitCode {
     let most = arguments.seeds.unwrap_or(SEEDS_FOR_A_PLANT);
-    let mut missed = 0;
+    let (nodes, mut missed) = (arguments.cluster.unwrap_or(cluster::Options::default().nodes), 0);
     println!("the fault, what became of it, seeds, seconds, and what was noticed");
     for (name, plant) in Plant::ALL {
         arguments.options.planted = Some(*plant);
         arguments.cluster = match plant.place() {
             Place::Node => None,
-            Place::Cluster => Some(arguments.cluster.unwrap_or(cluster::Options::default().nodes)),
+            Place::Cluster => Some(nodes),
         };
         let start = Instant::now();
         let mut seeds = arguments.from..arguments.from.saturating_add(most);

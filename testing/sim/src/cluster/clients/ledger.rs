@@ -173,7 +173,7 @@ impl Ledger {
         if let Some(transaction) = self.transactions.iter_mut().find(|it| is_meant(it)) {
             must!(
                 transaction.commits > 0,
-                "an aborted read: nobody has had {transaction:?} committed"
+                "a read_committed consumer read {transaction:?}, which no producer committed"
             );
             transaction.is_committed = true;
         }

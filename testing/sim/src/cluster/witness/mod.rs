@@ -343,7 +343,7 @@ impl Witness {
             let noted = log.epoch_of(offset(at));
             must!(
                 noted == Some(record.epoch),
-                "{process:?} takes offset {at} of {tp} for one of epoch {noted:?}, but it is {record:?}"
+                "{process:?} has epoch {noted:?} in its leader epoch cache for offset {at} of {tp}, which holds {record:?}"
             );
             if known.is_none() {
                 committed.push(Committed {
@@ -436,7 +436,7 @@ impl Witness {
             let follows = hosted.and_then(|hosted| hosted.replica.following());
             must!(
                 follows.is_none_or(|it| it.leader_epoch >= last.said_in),
-                "node {} has counted for {tp} in epoch {}, and still goes by {follows:?}",
+                "node {} was in the ISR of {tp} in leader epoch {}, but still follows {follows:?}",
                 node.id,
                 last.said_in
             );
@@ -446,7 +446,7 @@ impl Witness {
                 |log: &Log| at < log.log_start_offset() || log.epoch_of(at) == Some(last.stored.epoch);
             must!(
                 at < end && log.is_some_and(agrees),
-                "node {} may lead {tp} with a log that counts up to {end}, but lacks {:?}, committed at {at}",
+                "node {} is electable for {tp} with a log that ends at {end}, but lacks committed offset {at}: {:?}",
                 node.id,
                 last.stored
             );

@@ -44,7 +44,7 @@ impl World {
         while let Some(why) = unrest(self) {
             must!(
                 self.now_ms < until,
-                "things do not come to rest although nothing fails: {why}"
+                "the cluster did not settle after the faults stopped: {why}"
             );
             for _ in 0..30 {
                 self.next()?;
