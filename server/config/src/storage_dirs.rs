@@ -8,7 +8,7 @@ use std::sync::Arc;
 use metadata::image::Broker;
 use model::{BrokerEpoch, BrokerId, Uuid};
 pub use node::kept::OpenedDir;
-use storage::{Disk, LogDir, MetaProperties, OpenError};
+use storage::{Disk, LogDir, MetaProperties, OpenError, Shortage};
 
 use crate::config::NodeConfig;
 use crate::recipe::Recipe;
@@ -34,6 +34,9 @@ pub fn publish_id(dir: &OpenedDir) -> Result<(), StorageDirsError> {
 pub(crate) fn remedy(error: &std::io::Error) -> &'static str {
     match error.kind() {
         ErrorKind::StorageFull | ErrorKind::QuotaExceeded => "free up disk space",
+        _ if Shortage::behind(error) == Some(Shortage::Descriptors) => {
+            "raise the limit of open files (ulimit -n)"
+        }
         _ => "set log.dirs (or --data-dir of `gracchus dev`) to directories that this user can write to",
     }
 }

@@ -85,6 +85,8 @@ impl Replicas {
         };
         let missing = size.saturating_sub(copy.size());
         if !future.dir.has_room_for(missing) {
+            // A directory that is gone has no room either. It fails here, which suspends the move.
+            future.dir.look_at_place();
             let what = format!("not enough disk space for the remaining {}", in_units(missing));
             return Err(MoveError::Target(io::Error::new(
                 io::ErrorKind::FileTooLarge,
