@@ -19,6 +19,8 @@ pub struct PlacedReplica {
     pub topic_id: Uuid,
     /// The partition.
     pub partition: i32,
+    /// The recorded directory is the target of a move, and the broker has served the same log since it reported that.
+    pub is_moved_log: bool,
 }
 
 /// Why the place of a replica is not noted.
@@ -73,13 +75,13 @@ pub fn assign_replicas_to_dirs(
                 return Err(PlacedReplicaError::NoReplica);
             }
             let place = (&**topic, replica.partition, &**partition);
-            places.insert((replica.topic_id, replica.partition), (place, replica.directory));
+            places.insert((replica.topic_id, replica.partition), (place, replica));
             Ok(())
         })
         .collect();
     let changes = places
         .into_values()
-        .filter_map(|(partition, directory)| context.place(broker, partition, directory));
+        .filter_map(|(partition, replica)| context.place(broker, partition, replica));
     Decision::granted(changes.collect(), reply)
 }
 
@@ -88,8 +90,9 @@ impl Context<'_> {
         &self,
         broker: &Broker,
         (topic, index, partition): (&Topic, i32, &Partition),
-        directory: Uuid,
+        replica: &PlacedReplica,
     ) -> Option<MetadataRecord> {
+        let directory = replica.directory;
         let before = partition.directory_of(broker.id)?;
         // A replica that is lost is made anew from a leader. Where no other could be that, its place stays known: it may work
         // again there.
@@ -98,10 +101,9 @@ impl Context<'_> {
         if directory == DIRECTORY_LOST && !partition.isr.iter().any(takes_over) {
             return None;
         }
-        // Apache Kafka's broker re-creates the replicas of a lost directory, empty. Ours gives up its eligibility before that, so
-        // this may be a complete replica whose move has failed.
+        // A replica that leaves a failed directory was rebuilt and lacks what made it eligible, unless it never got there.
         let is_same_replica = before == directory
-            || broker.tells_durable_end()
+            || replica.is_moved_log
             || matches!(before, DIRECTORY_MIGRATING | DIRECTORY_UNASSIGNED)
             || broker.log_dirs.contains(&before);
         let mut change = Change::new(self, Presence::default(), (topic, index, partition));

@@ -61,3 +61,8 @@ pub fn reconfigured_topics<'a>(image: &'a Image, delta: &'a Delta, broker: Broke
         false => names(ConfigKind::TOPIC).collect(),
     }
 }
+
+/// Whether the broker's offline replicas have to be placed again: a rebuild may have waited for this change of its registration.
+pub fn may_rebuild(delta: &Delta, broker: BrokerId) -> bool {
+    delta.brokers.contains(&broker)
+}

@@ -8,7 +8,7 @@ use metadata::Image;
 use metadata::image::DIRECTORY_MIGRATING;
 use model::{BrokerId, Offset, TopicPartition, Uuid};
 use replication::Replica;
-use storage::{Arrival, Assigned, LogCopy, LogDir, MoveError, Switch};
+use storage::{Arrival, Assigned, FoundFuture, FutureFate, LogCopy, LogDir, MoveError, Switch, settle_moves};
 
 use crate::early_mark::EarlyMark;
 use crate::kept::OpenedDir;
@@ -44,24 +44,38 @@ pub struct FutureLog {
     pub noted: Option<Arrival>,
 }
 
-/// What [`storage::settle_moves`] needs to know about a partition at startup; `None` unless this broker has a replica.
-pub fn assigned(
-    image: &Image,
-    broker: BrokerId,
-    dirs: &[OpenedDir],
-    name: &TopicPartition,
-) -> Option<Assigned> {
-    let topic = image.topics.by_name(&name.topic)?;
-    let partition = topic
-        .partition(name.partition)
-        .filter(|it| it.replicas.contains(&broker))?;
-    let dir = dirs
-        .iter()
-        .position(|dir| Some(dir.directory_id) == partition.directory_of(broker));
-    Some(Assigned {
-        topic_id: topic.id,
-        dir,
-    })
+/// Calls [`settle_moves`] at startup, for those of the `configured` directories that work. A replica of which only an incomplete
+/// future log is left starts empty in a directory that the metadata trusts, so it is noted as lacking records.
+pub fn settle(image: &Image, broker: BrokerId, dirs: &[OpenedDir], configured: usize) -> Vec<FoundFuture> {
+    let assigned = |name: &TopicPartition| {
+        let topic = image.topics.by_name(&name.topic)?;
+        let partition = topic
+            .partition(name.partition)
+            .filter(|it| it.replicas.contains(&broker))?;
+        let dir = dirs
+            .iter()
+            .position(|dir| Some(dir.directory_id) == partition.directory_of(broker));
+        Some(Assigned {
+            topic_id: topic.id,
+            dir,
+        })
+    };
+    let log_dirs: Vec<&LogDir> = dirs.iter().map(|dir| &*dir.log_dir).collect();
+    let mut found = settle_moves(&log_dirs, configured, assigned);
+    for future in &mut found {
+        let name = &future.folder.topic_partition;
+        if let (FutureFate::SetAside(_), Some(replica), Some(dir)) =
+            (&future.fate, assigned(name), log_dirs.get(future.dir))
+        {
+            let all = dir
+                .lacking()
+                .map(|known| [known, vec![(replica.topic_id, name.partition)]].concat());
+            if let Err(error) = all.and_then(|all| dir.note_lacking(&all)) {
+                future.fate = FutureFate::Failed(error);
+            }
+        }
+    }
+    found
 }
 
 /// Whether a future log that has caught up may replace the current one. The metadata must name its directory first (KIP-858), if

@@ -356,7 +356,7 @@ fn a_replica_stays_eligible_when_the_target_of_its_move_fails() {
         "\
 topic t 1,2 min.insync.replicas=2
     t: 1 leads, in sync 1 2
-register 1 gracchus in 1,77 again
+register 1 all in 1,77 again
     registered
     broker 1 serves
 place 1 t 77
@@ -366,7 +366,7 @@ heartbeat 1 serve offline=77
     serves
     broker 1 serves
     t: 2 leads, in sync 2, eligible 1
-place 1 t 1
+place 1 t 1 moved
     noted
     t: 2 leads, in sync 2, eligible 1
 ",

@@ -82,7 +82,7 @@ impl Stage {
             ["topic", name, replicas, settings @ ..] => self.make(name, replicas, settings),
             ["at", now] => self.at(number(now).into()),
             ["another", "controller"] => self.cluster.sessions = BrokerSessions::new(9_000),
-            ["lose", id, topic] => self.place(number(id), topic, DIRECTORY_LOST),
+            ["lose", id, topic] => self.place(number(id), topic, DIRECTORY_LOST, &[]),
             ["register", id, kept @ ..] => self.register(number(id), kept),
             ["heartbeat", id, wish, more @ ..] => self.heartbeat(number(id), wish, more),
             ["propose", leader, topic, members, how @ ..] => {
@@ -107,7 +107,9 @@ impl Stage {
             ["alter", kind, name, settings @ ..] => self.alter(kind, name, &settings.join(" ")),
             ["minimum", resource, value] => self.set_minimum(resource, value),
             ["level", feature, level, how] => self.set_level(feature, number(level), how),
-            ["place", id, topic, place] => self.place(number(id), topic, directory(number(place))),
+            ["place", id, topic, place, how @ ..] => {
+                self.place(number(id), topic, directory(number(place)), how)
+            }
             _ => panic!("unknown command: {line}"),
         }
     }
@@ -196,12 +198,6 @@ impl Stage {
         };
         if let [.., "in", place] | [.., "in", place, "again"] = how {
             joining.log_dirs = numbers(place).map(directory).collect();
-        }
-        if how.contains(&"gracchus") {
-            let levels = metadata::image::LevelRange { min: 0, max: 1 };
-            joining
-                .features
-                .insert(metadata::image::REPLICATION.into(), levels);
         }
         if let [.., "again"] = how {
             let broker = self
@@ -447,8 +443,9 @@ impl Stage {
         self.output.insert(0, told);
     }
 
-    fn place(&mut self, id: i32, topic: &str, directory: Uuid) {
+    fn place(&mut self, id: i32, topic: &str, directory: Uuid, how: &[&str]) {
         let replica = PlacedReplica {
+            is_moved_log: how == ["moved"],
             directory,
             topic_id: self.topic_id(topic),
             partition: 0,

@@ -11,7 +11,7 @@ use metadata::image::Partition;
 use model::{BrokerId, LeaderEpoch};
 use replication::is_counted_on;
 
-use super::{DirSlot, Placement, assigned_dir, failed, is_lost};
+use super::{DirSlot, Placement, assigned_dir, failed, is_lost, is_stale};
 use crate::{PartitionKey, partition_in};
 
 /// The doubts of one broker.
@@ -71,13 +71,13 @@ impl Doubts {
                 .leader
                 .map_or_else(allows_unclean, |leader| leader != broker)
         };
-        // It may have been rebuilt already, in a directory that has failed since. A newer image tells.
-        let registered = image.cluster.broker(broker).map_or(&[][..], |it| &it.log_dirs);
-        let is_image_stale = || failed(slots).iter().any(|id| registered.contains(id));
         match assigned_dir(partition, broker) {
             None => Placement::Any,
             Some(id) if !is_lost(slots, id) => Placement::In(id),
-            Some(_) => match !is_image_stale() && may_rebuild() && self.may_serve(key, partition) {
+            Some(_) => match !is_stale(image, broker, &failed(slots))
+                && may_rebuild()
+                && self.may_serve(key, partition)
+            {
                 true => Placement::Rebuild,
                 false => Placement::Wait,
             },

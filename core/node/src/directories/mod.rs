@@ -9,6 +9,7 @@ mod superseded;
 
 use std::sync::Arc;
 
+use metadata::Image;
 use metadata::image::{DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition};
 use model::{BrokerId, Uuid};
 
@@ -55,6 +56,13 @@ pub fn failed(slots: &[impl DirSlot]) -> Vec<Uuid> {
     failed.sort_unstable();
     failed.dedup();
     failed
+}
+
+/// Whether an image is from before the controller acted on the failure of one of these directories. It may then have a replica
+/// in its old directory and outside the ISR, although it was rebuilt in the failed one and has rejoined.
+fn is_stale(image: &Image, broker: BrokerId, failed: &[Uuid]) -> bool {
+    let registered = image.cluster.broker(broker);
+    registered.is_some_and(|it| failed.iter().any(|id| it.log_dirs.contains(id)))
 }
 
 /// Whether a directory is gone for good: its slot holds another one or was given up, or no slot is left that could hold it. One

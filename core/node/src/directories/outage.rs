@@ -10,7 +10,7 @@ use metadata::image::Partition;
 use model::{BrokerId, Offset, Uuid};
 use planted::Plant;
 
-use super::Doubts;
+use super::{Doubts, is_stale};
 use crate::{PartitionKey, partition_in};
 
 /// How often the metadata is checked while the controller is about to act.
@@ -229,8 +229,8 @@ impl DirOutages {
         }
     }
 
-    /// Returns the next command.
-    pub fn step(&mut self, now_ms: i64, image: &Image, doubts: &mut Doubts) -> Command {
+    /// Returns the next command. `failed` is what [`failed`](super::failed) says of all directories.
+    pub fn step(&mut self, now_ms: i64, image: &Image, failed: &[Uuid], doubts: &mut Doubts) -> Command {
         let (broker, failed_id) = (self.broker, self.failed_id);
         let is_handled = |replicas: &[PartitionKey]| is_failure_handled(image, broker, failed_id, replicas);
         match &mut self.phase {
@@ -260,6 +260,9 @@ impl DirOutages {
             }
             Phase::Offline { retry_ms, waiting } if now_ms < *retry_ms => {
                 Command::Wait((*retry_ms - now_ms).min(POLL_MS), *waiting)
+            }
+            Phase::Offline { .. } | Phase::Recovered(_) if is_stale(image, broker, failed) => {
+                Command::Wait(SOON_MS, Waiting::Failover)
             }
             Phase::Offline { .. } => Command::Reopen,
             Phase::Recovered(waiting) => {
@@ -325,14 +328,14 @@ mod tests {
         let (mut outages, mut doubts) = (DirOutages::new(BrokerId(1), timing, 0), Doubts::new(BrokerId(1)));
         outages.failed(0, failed, vec![(topic_id, 0)]);
         outages.release_served(|_| false);
-        assert_eq!(outages.step(10, &image, &mut doubts), Command::Halt);
+        assert_eq!(outages.step(10, &image, &[], &mut doubts), Command::Halt);
         outages.release_served(|_| true);
-        assert_eq!(outages.step(10, &image, &mut doubts), Command::Close);
+        assert_eq!(outages.step(10, &image, &[], &mut doubts), Command::Close);
 
         outages.closed(&[((topic_id, 0), None)]);
         outages.release_served(|_| true);
         assert_eq!(
-            outages.step(10, &image, &mut doubts),
+            outages.step(10, &image, &[], &mut doubts),
             Command::Wait(5, Waiting::Probation(5))
         );
 
@@ -340,11 +343,18 @@ mod tests {
         let losses = outages.recovered(&image, failed, |_| Found::Log(Offset::ZERO));
         assert_eq!(losses.unwrap().len(), 1);
         assert_eq!(
-            outages.step(20, &image, &mut doubts),
+            outages.step(20, &image, &[], &mut doubts),
             Command::Wait(SOON_MS, Waiting::Doubts(1))
         );
         outages.release_served(|_| true);
-        assert_eq!(outages.step(20, &image, &mut doubts), Command::Serve);
+        assert_eq!(outages.step(20, &image, &[], &mut doubts), Command::Serve);
+
+        // The other directory fails, and the image does not show that yet.
+        let waits = Command::Wait(SOON_MS, Waiting::Failover);
+        assert_eq!(outages.step(20, &image, &[other], &mut doubts), waits);
+        outages.retry_later(20);
+        assert_eq!(outages.step(100, &image, &[other], &mut doubts), waits);
+        assert_eq!(outages.step(100, &image, &[], &mut doubts), Command::Reopen);
     }
 
     #[test]

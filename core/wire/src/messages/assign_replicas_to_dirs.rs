@@ -31,6 +31,9 @@ pub struct AssignReplicasToDirsRequestTopicData {
 #[derive(Fields, Clone, Debug, PartialEq)]
 pub struct AssignReplicasToDirsRequestPartitionData {
     pub partition_index: i32,
+    /// Ours alone: the broker reported the target of a move, and has served the same log since.
+    #[wire(tag = 1000)]
+    pub is_moved_log: bool,
 }
 
 /// Answers [`AssignReplicasToDirsRequest`]: the outcome for each partition.

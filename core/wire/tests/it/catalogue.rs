@@ -106,6 +106,7 @@ pub(crate) fn unhex(text: &str) -> Vec<u8> {
 
 /// Fields that Kafka's schema does not have, with tags from 1000 on, which only our own nodes send.
 const OURS: &[&str] = &[
+    "is_moved_log",
     "asks_for_balancing",
     "sync_time_us",
     "draining_brokers",

@@ -88,7 +88,8 @@ impl Heartbeats {
     }
 
     async fn assign_dirs(&self, places: &[(PartitionKey, Uuid)]) -> Outcome {
-        let request = registration::places(self.node.config.node_id, self.epoch, places);
+        let is_moved_log = |key| self.node.replicas().is_moved_log(key);
+        let request = registration::places(self.node.config.node_id, self.epoch, places, is_moved_log);
         let response = self.node.cluster.ask_controller(QUESTION, |_| request).await;
         let accepted = accepted(response.map(|response| response.error_code));
         let failure = |error| format!("AssignReplicasToDirs request failed: {error}; retrying");

@@ -89,17 +89,17 @@ pub fn places(
     id: BrokerId,
     epoch: BrokerEpoch,
     places: &[((Uuid, i32), Uuid)],
+    is_moved_log: impl Fn((Uuid, i32)) -> bool,
 ) -> AssignReplicasToDirsRequest {
-    let mut by_dir: BTreeMap<Uuid, BTreeMap<Uuid, Vec<i32>>> = BTreeMap::new();
-    for ((topic_id, partition), dir) in places {
-        let topics = by_dir.entry(*dir).or_default();
-        topics.entry(*topic_id).or_default().push(*partition);
+    let mut by_dir: BTreeMap<Uuid, BTreeMap<Uuid, Vec<_>>> = BTreeMap::new();
+    for &(key @ (topic_id, partition_index), dir) in places {
+        let partitions = by_dir.entry(dir).or_default().entry(topic_id).or_default();
+        partitions.push(AssignReplicasToDirsRequestPartitionData {
+            partition_index,
+            is_moved_log: is_moved_log(key),
+        });
     }
-    let partition = |partition_index| AssignReplicasToDirsRequestPartitionData { partition_index };
-    let topic = |(topic_id, partitions): (Uuid, Vec<i32>)| AssignReplicasToDirsRequestTopicData {
-        topic_id,
-        partitions: partitions.into_iter().map(partition).collect(),
-    };
+    let topic = |(topic_id, partitions)| AssignReplicasToDirsRequestTopicData { topic_id, partitions };
     let directories = by_dir
         .into_iter()
         .map(|(id, topics)| AssignReplicasToDirsRequestDirectoryData {

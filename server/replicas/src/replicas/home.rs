@@ -38,6 +38,8 @@ struct Place {
     told: Told,
     /// The directory that it is about to move to: the controller hears of that first (KIP-858).
     announced: Option<Uuid>,
+    /// A move was announced while the metadata had this log in its own directory.
+    is_moved_log: bool,
 }
 
 /// Where the metadata log has a replica.
@@ -80,6 +82,7 @@ impl Home {
             place: Mutex::new(Place {
                 told: Told::NotYet,
                 announced: None,
+                is_moved_log: false,
             }),
         }
     }
@@ -179,7 +182,16 @@ impl Replicas {
 
     /// Has the controller told that a replica lies in a directory that it is about to move to; or where it does lie.
     pub(super) fn announce(&self, hosted: &HostedPartition, dir: Option<Uuid>) {
-        self.change_place(hosted, |place| place.announced = dir);
+        self.change_place(hosted, |place| {
+            place.is_moved_log |= dir.is_some() && place.told == Told::Dir(hosted.dir().id());
+            place.announced = dir;
+        });
+    }
+
+    /// Whether a replica is online with a log for which a move was announced. A rebuilt or reopened one has another log.
+    pub fn is_moved_log(&self, (topic_id, index): (Uuid, i32)) -> bool {
+        self.partition_by_id(topic_id, index)
+            .is_some_and(|it| it.home.place.lock().is_moved_log)
     }
 
     /// Remembers the place of a replica for the controller, if that believes something else.

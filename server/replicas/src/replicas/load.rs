@@ -17,6 +17,7 @@ use broker_runtime::clock::now_ms;
 use broker_runtime::descriptors::Descriptors;
 use metadata::Image;
 use model::{BrokerId, TopicPartition, Uuid};
+use node::early_mark::EarlyMark;
 use node::recovery::{Fate, Recovery, expected_replica, lacks_descriptors};
 use parking_lot::Mutex;
 use rustix::io::Errno;
@@ -389,7 +390,8 @@ impl DirLoad<'_> {
                  records are lost"
             );
             self.tell_lacking(topic_id, partition.partition, what);
-            if config.durability == Durability::Fsync && self.journal.is_present() {
+            let was_durable = config.durability == Durability::Fsync && !EarlyMark::of(&log).is_present();
+            if was_durable && self.journal.is_present() {
                 // It had them, and nothing else tells that its last round is damaged.
                 self.is_journal_left.store(true, Ordering::Relaxed);
             }

@@ -93,8 +93,7 @@ impl Replicas {
             return;
         }
         self.note_racks(image);
-        if delta.brokers.contains(&self.config.node_id) {
-            // A rebuild may have waited for this registration.
+        if affected::may_rebuild(delta, self.config.node_id) {
             self.revisit_offline();
         }
         let led = affected::led_with_changed_followers(image, delta, self.config.node_id);

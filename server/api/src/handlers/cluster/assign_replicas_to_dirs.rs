@@ -47,6 +47,7 @@ fn replicas(request: &Request) -> Vec<PlacedReplica> {
                 directory: directory.id,
                 topic_id: topic.topic_id,
                 partition: partition.partition_index,
+                is_moved_log: partition.is_moved_log,
             }));
         }
     }

@@ -96,7 +96,9 @@ impl Keeper {
             let (replicas, image) = (self.replicas().clone(), self.monitor.metadata.image());
             self.outages
                 .release_served(|key| replicas.partition_by_id(key.0, key.1).is_some());
-            let attempt = match replicas.with_doubts(|doubts| self.outages.step(steady_ms(), &image, doubts))
+            let failed = replicas.failed_dirs();
+            let attempt = match replicas
+                .with_doubts(|doubts| self.outages.step(steady_ms(), &image, &failed, doubts))
             {
                 Command::Wait(pause_ms, waiting) => {
                     self.report(waiting);

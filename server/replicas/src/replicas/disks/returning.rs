@@ -144,7 +144,7 @@ impl Keeper {
         let (replicas, image) = (self.replicas().clone(), self.monitor.metadata.image());
         self.check_only_copies(opened, &image)?;
         self.slot
-            .tell("it is accessible again; log recovery is in progress".to_owned());
+            .tell("log recovery is in progress, now that it is accessible again".to_owned());
         let open = OpenReplicas {
             opening: Arc::default(),
             config: self.monitor.running.config(),

@@ -7,7 +7,7 @@ use broker_config::storage_dirs::OpenedDir;
 use metadata::Image;
 use metadata::image::{DIRECTORY_LOST, Partition};
 use model::{BrokerId, TopicPartition, Uuid};
-use storage::{FolderKind, FutureFate, LogDir, PartitionFolder, settle_moves};
+use storage::{FolderKind, FutureFate, LogDir, PartitionFolder};
 
 use super::super::table::Hosted;
 use super::super::{OpenReplicas, Replicas};
@@ -30,10 +30,12 @@ fn assigned(image: &Image, node: BrokerId, partition: &TopicPartition) -> Option
 
 /// Completes switches and tidies up, before any log is opened.
 pub(in crate::replicas) fn settle(open: &OpenReplicas) -> Vec<Unfinished> {
-    let dirs: Vec<&LogDir> = open.dirs.iter().map(|dir| &*dir.log_dir).collect();
-    let found = settle_moves(&dirs, open.config.log_dirs.len(), |partition| {
-        node::moves::assigned(&open.image, open.config.node_id, &open.dirs, partition)
-    });
+    let found = node::moves::settle(
+        &open.image,
+        open.config.node_id,
+        &open.dirs,
+        open.config.log_dirs.len(),
+    );
     let mut unfinished = Vec::new();
     for found in found {
         let (name, path) = (&found.folder.topic_partition, found.folder.path.display());

@@ -147,6 +147,26 @@ fn a_leader_moves_there_and_back_under_appends_and_only_after_the_controller_kno
 }
 
 #[test]
+fn a_replica_of_which_only_an_incomplete_future_log_is_left_lacks_records() {
+    let mut scene = Scene::new(&[]);
+    let key = (scene.topic_id, 0);
+    assert!(!scene.fixture.replicas().is_moved_log(key));
+    assert_eq!(scene.ask("orders", &scene.dirs[1]), Ok(()));
+    scene.wait_until_told(SECOND);
+    assert!(scene.fixture.replicas().is_moved_log(key));
+    scene.fixture.kill();
+    std::fs::remove_dir_all(scene.dirs[0].join("orders-0")).unwrap();
+    scene.fixture.open().unwrap();
+    assert!(
+        folders(&scene.dirs[1])
+            .iter()
+            .any(|name| name.ends_with("-stray"))
+    );
+    assert_eq!(scene.fixture.replicas().repairs()[1].lacking, [key]);
+    assert!(!scene.fixture.replicas().is_moved_log(key));
+}
+
+#[test]
 fn a_slow_move_shows_its_lag_is_cancelled_goes_on_after_a_kill_and_ends_with_its_topic() {
     let mut scene = Scene::new(&[]);
     scene.set_rate(1);

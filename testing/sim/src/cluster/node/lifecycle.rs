@@ -273,6 +273,10 @@ impl Node {
                         directory,
                         topic_id,
                         partition,
+                        is_moved_log: self
+                            .logs
+                            .get((topic_id, partition))
+                            .is_some_and(|it| it.is_moved_log),
                     };
                     Question::Place {
                         id: self.id,

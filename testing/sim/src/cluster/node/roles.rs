@@ -41,6 +41,10 @@ impl Node {
                 .partitions()
                 .filter(|(topic, ..)| names.contains(&&*topic.name)),
         );
+        if affected::may_rebuild(delta, self.id) {
+            let partitions = image.topics.partitions();
+            all.extend(partitions.filter(|(topic, index, _)| self.logs.get((topic.id, *index)).is_none()));
+        }
         for (topic, index, partition) in all {
             if partition.replicas.contains(&self.id) {
                 self.logs.host(image, topic, index, now_ms)?;

@@ -121,6 +121,7 @@ impl Logs {
         epoch: Option<BrokerEpoch>,
         now_ms: i64,
     ) -> Result<Option<Progress>, Halt> {
+        let failed = node::directories::failed(&self.slots);
         while let Some(slot) = self.slots.get_mut(index).filter(|slot| !slot.is_online()) {
             slot.outages
                 .release_served(|key| self.partitions.values().any(|it| it.key == key));
@@ -128,7 +129,7 @@ impl Logs {
             if !std::mem::replace(&mut slot.is_given_up, is_overdue) && is_overdue {
                 return Ok(Some(Progress::Changed));
             }
-            match slot.outages.step(now_ms, image, &mut self.doubts) {
+            match slot.outages.step(now_ms, image, &failed, &mut self.doubts) {
                 Command::Wait(pause_ms, _) => return Ok(Some(Progress::Wait(pause_ms))),
                 Command::Halt => return Ok(Some(Progress::Exit)),
                 Command::Close => slot.outages.closed(&slot.closed),

@@ -51,6 +51,8 @@ pub(crate) struct Hosted {
     slot: usize,
     durability: Durability,
     early: EarlyMark,
+    /// A move of this log was announced.
+    pub(super) is_moved_log: bool,
     pub(super) refused: RefusedBatches,
     pub(super) joins: JoinCheck,
 }
@@ -62,6 +64,7 @@ impl Hosted {
             slot,
             durability: Durability::Fsync,
             early: EarlyMark::of(&log),
+            is_moved_log: false,
             refused: RefusedBatches::default(),
             joins: JoinCheck::default(),
             replica: Replica::new(log, Durability::Fsync, high_watermark),

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use metadata::Image;
 use node::checkpoints::Checkpointed as _;
 use node::early_mark::EarlyMark;
-use node::moves::{FutureLog, MoveSource, MovingReplica, assigned, leave_source, may_switch, sync_source};
+use node::moves::{FutureLog, MoveSource, MovingReplica, leave_source, may_switch, settle, sync_source};
 use node::truncation::ReplicaLock;
 use node::{PartitionKey, partition_in};
 use replication::Replica;
-use storage::{FutureFate, JournalKey, LogCopy, LogDir, PartitionFolder, Switch, settle_moves};
+use storage::{FutureFate, JournalKey, LogCopy, PartitionFolder, Switch};
 
 use super::{Hosted, Logs, Wakes, find};
 use crate::report::Moment;
@@ -37,8 +37,7 @@ impl Logs {
     /// Completes or discards the moves that a crash has interrupted.
     pub(super) fn settle_moves(&mut self, image: &Image) -> Result<(), Halt> {
         let opened: Vec<_> = self.dirs().map(|(_, dir)| dir.clone()).collect();
-        let dirs: Vec<&LogDir> = opened.iter().map(|dir| &*dir.log_dir).collect();
-        let found = settle_moves(&dirs, dirs.len(), |tp| assigned(image, self.broker, &opened, tp));
+        let found = settle(image, self.broker, &opened, opened.len());
         for found in found {
             match found.fate {
                 FutureFate::Resumes => drop(
@@ -88,6 +87,11 @@ impl Logs {
         moving.is_announced |= is_caught_up;
         let (key, target) = (moving.key, moving.target);
         let recorded = partition_in(image, key).and_then(|it| it.directory_of(self.broker));
+        let own = self
+            .get(key)
+            .and_then(|it| self.dirs().find(|(slot, _)| *slot == it.slot));
+        let is_announced = is_caught_up && own.map(|(_, dir)| dir.directory_id) == recorded;
+        self.with(key, |hosted, _| hosted.is_moved_log |= is_announced);
         let is_recorded = self
             .dirs()
             .any(|(slot, dir)| slot == target && may_switch(recorded, dir.directory_id));
