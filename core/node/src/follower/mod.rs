@@ -70,6 +70,8 @@ pub struct FetchRounds {
     /// Consecutive failed rounds.
     failures: u32,
     was_answered: bool,
+    /// When the current round began.
+    begun_ms: i64,
 }
 
 impl FetchRounds {
@@ -80,7 +82,9 @@ impl FetchRounds {
         counts: Counts,
         settings: &FetchSettings,
         logs: &mut impl FollowedLogs,
+        now_ms: i64,
     ) -> FetchRequest {
+        self.begun_ms = now_ms;
         if counts == Counts::FetchOffset && !Plant::AskFromLogEnd.is_planted() {
             logs.sync_all();
         }
@@ -141,7 +145,9 @@ impl FetchRounds {
             for data in topic.partitions {
                 let key = (topic.topic_id, data.partition_index);
                 let sent = self.session.said(&key).copied();
-                let applied = sent.and_then(|sent| logs.with_log(key, |log| apply(log, &sent, data)));
+                let applied = sent.and_then(|sent| {
+                    logs.with_log(key, |log| apply(log, &sent, data, now_ms - self.begun_ms))
+                });
                 has_new_start |= applied == Some(Applied::StartAdvanced);
                 match applied {
                     Some(Applied::OutOfRange) => out_of_range.push(key),

@@ -68,8 +68,13 @@ pub fn matching_parts(response: &FetchResponse) -> impl Iterator<Item = (Partiti
     all.filter(|(_, it)| it.error_code == 0 && it.diverging_epoch.epoch < 0)
 }
 
-/// Applies the response to a fetch from the position `sent`.
-pub fn apply(log: &mut dyn FollowerLog, sent: &FollowerPosition, data: PartitionData) -> Applied {
+/// Applies the response to a fetch from the position `sent`, `age_ms` ago.
+pub fn apply(
+    log: &mut dyn FollowerLog,
+    sent: &FollowerPosition,
+    data: PartitionData,
+    age_ms: i64,
+) -> Applied {
     match ErrorCode::from_code(data.error_code) {
         Some(ErrorCode::None) if data.diverging_epoch.epoch >= 0 => {
             let leaders = EpochEnd {
@@ -84,7 +89,7 @@ pub fn apply(log: &mut dyn FollowerLog, sent: &FollowerPosition, data: Partition
                 truncate(log, sent, Truncation::To(offset))
             })
         }
-        Some(ErrorCode::None) => append(log, sent, data),
+        Some(ErrorCode::None) => append(log, sent, data, age_ms),
         Some(ErrorCode::OffsetOutOfRange) => Applied::OutOfRange,
         code => {
             log.report(sent.following, Problem::Error(code));
@@ -104,7 +109,7 @@ pub(super) fn truncate(
     }
 }
 
-fn append(log: &mut dyn FollowerLog, sent: &FollowerPosition, data: PartitionData) -> Applied {
+fn append(log: &mut dyn FollowerLog, sent: &FollowerPosition, data: PartitionData, age_ms: i64) -> Applied {
     let Ok(records) = data
         .records
         .map_or(Ok(Bytes::new()), |records| records.to_bytes())
@@ -117,6 +122,7 @@ fn append(log: &mut dyn FollowerLog, sent: &FollowerPosition, data: PartitionDat
     let marks = LeadersMarks {
         high_watermark: Offset(data.high_watermark),
         log_start_offset: Offset(data.log_start_offset),
+        age_ms,
     };
     let mut appended = log.append(sent.asked(), &records, marks);
     if let Err(FollowRefused::InsideOfBatch(base) | FollowRefused::Uncompared(base)) = appended

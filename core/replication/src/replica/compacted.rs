@@ -19,7 +19,7 @@ const PAUSE_MIN_MS: i64 = 60_000;
 pub(super) struct FullSync {
     /// Another leader may have compacted further.
     leader: BrokerId,
-    /// When records last arrived.
+    /// When the records that arrived last were requested.
     fetched_ms: i64,
 }
 
@@ -58,7 +58,7 @@ impl<P, F: Clone> Replica<P, F> {
         if continues || end == self.log.log_start_offset() {
             self.full_sync = Some(FullSync {
                 leader,
-                fetched_ms: now_ms,
+                fetched_ms: now_ms.saturating_sub(marks.age_ms),
             });
             return false;
         }

@@ -56,6 +56,8 @@ pub struct LeadersMarks {
     pub high_watermark: Offset,
     /// The start of its log.
     pub log_start_offset: Offset,
+    /// The time since the fetch was sent: the response may be this old.
+    pub age_ms: i64,
 }
 
 impl<P, F: Clone> Replica<P, F> {

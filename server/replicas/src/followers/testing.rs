@@ -40,5 +40,6 @@ pub fn apply_response(
         },
         position,
         data,
+        0,
     )
 }

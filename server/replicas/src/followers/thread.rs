@@ -121,7 +121,13 @@ impl FetcherThread {
 
     pub(super) fn begin_round(&self, leader: &Leader) -> FetchRequest {
         let mut rounds = self.rounds.borrow_mut();
-        rounds.begin(self.follower(), leader.counts, &self.settings, &mut self.logs())
+        rounds.begin(
+            self.follower(),
+            leader.counts,
+            &self.settings,
+            &mut self.logs(),
+            steady_ms(),
+        )
     }
 
     /// Completes when a fetch that may wait so long is to be abandoned.

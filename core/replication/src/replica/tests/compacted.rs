@@ -187,6 +187,17 @@ fn a_new_replica_that_pauses_beyond_delete_retention_ms_is_restarted() {
     assert_eq!(stage.fetch_one(2), Heard::Cut(0));
 }
 
+// Found by the simulator: the leader had removed the tombstones of the delayed records meanwhile.
+#[test]
+fn so_is_one_whose_first_response_was_delayed_that_long() {
+    let mut stage = deleted_while_away();
+    stage.now_ms += 10 * DELETE_RETENTION_MS;
+    stage.compact(0);
+    stage.next_delay_ms = DELETE_RETENTION_MS + 1;
+    assert_eq!(stage.fetch_one(2), Heard::Records(1));
+    assert_eq!(stage.fetch_one(2), Heard::Cut(0));
+}
+
 #[test]
 fn a_replica_of_a_compacted_log_finds_the_uncommitted_record_of_a_former_leader() {
     let mut stage = compacted();

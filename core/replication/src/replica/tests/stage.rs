@@ -19,6 +19,8 @@ pub(super) struct Stage {
     pub(super) least: usize,
     /// The time at which followers append.
     pub(super) now_ms: i64,
+    /// How long the next fetch response is in the network.
+    pub(super) next_delay_ms: i64,
 }
 
 /// What a follower heard.
@@ -53,6 +55,7 @@ impl Stage {
             woken: Vec::new(),
             least: 2,
             now_ms: NOW,
+            next_delay_ms: 0,
         }
     }
 
@@ -176,7 +179,10 @@ impl Stage {
             self.cut(follower, offset);
             return Heard::Cut(offset.0);
         }
+        let age_ms = std::mem::take(&mut self.next_delay_ms);
+        self.now_ms += age_ms;
         let marks = LeadersMarks {
+            age_ms,
             high_watermark: fetched.seen.high_watermark,
             log_start_offset: fetched.seen.log_start_offset,
         };

@@ -99,9 +99,10 @@ impl FollowerLog for Followed<'_> {
         &mut self,
         asked: (Following, Offset),
         records: &Bytes,
-        marks: LeadersMarks,
+        mut marks: LeadersMarks,
     ) -> Result<(), FollowRefused> {
         let wall_ms = log_time(self.now_ms);
+        marks.age_ms = wall_ms - log_time(self.now_ms - marks.age_ms);
         let appended = self.logs.with(self.key, |it, woken| {
             it.replica.append_fetched(asked, records, marks, wall_ms, woken)
         });
@@ -231,7 +232,9 @@ impl Node {
                 }
             }
             if fetcher.rounds.session.has_work(now_ms) {
-                let mut request = fetcher.rounds.begin(follower, counts(), &settings, &mut logs);
+                let mut request = fetcher
+                    .rounds
+                    .begin(follower, counts(), &settings, &mut logs, now_ms);
                 request.max_wait_ms = request.max_wait_ms.min(fetcher.rounds.max_wait_ms(now_ms));
                 fetcher.state = State::Fetching {
                     may_wait: request.max_wait_ms > 0,
