@@ -190,19 +190,23 @@ pub(super) fn start(
         accepted: sender,
         load,
     };
-    let runtime = || {
-        Builder::new_current_thread()
-            .enable_all()
-            .build_local(LocalOptions::default())
-    };
-    // Built once here only to report a failure to whoever starts the broker.
-    drop(runtime()?);
+    // The runtime cannot move between threads, so its thread reports whether it was built.
+    let (started, is_started) = std::sync::mpsc::channel();
     let thread = std::thread::Builder::new()
         .name(format!("network-{number}"))
-        .spawn(move || match runtime() {
-            Ok(runtime) => runtime.block_on(run(parts, accepted, phase)),
-            Err(error) => tracing::error!(%error, "cannot start a network thread"),
+        .spawn(move || {
+            match Builder::new_current_thread()
+                .enable_all()
+                .build_local(LocalOptions::default())
+            {
+                Ok(runtime) => {
+                    let _ = started.send(Ok(()));
+                    runtime.block_on(run(parts, accepted, phase));
+                }
+                Err(error) => drop(started.send(Err(error))),
+            }
         })?;
+    is_started.recv().map_err(io::Error::other)??;
     Ok((handle, thread))
 }
 
