@@ -285,7 +285,11 @@ impl World {
         match self.random.below(6) {
             4 => self.break_disks(id),
             5 => host.hung_until = self.now_ms + i64::try_from(self.random.below(8_000)).unwrap_or(0),
-            0 => host.paused_until = self.now_ms + i64::try_from(self.random.below(5_000)).unwrap_or(0),
+            0 => {
+                host.paused_until = host
+                    .paused_until
+                    .max(self.now_ms + i64::try_from(self.random.below(5_000)).unwrap_or(0))
+            }
             1 => host.disk_ms = 3_000,
             2 => host.loader_ms = 5_000,
             _ => (host.disk_ms, host.loader_ms) = host.usual_ms,

@@ -131,7 +131,8 @@ pub(super) struct World {
     options: Options,
     random: Random,
     now_ms: i64,
-    events: BTreeMap<(i64, u64), Event>,
+    /// By time and number. Those that a pause has held back go first, so that no connection is reordered.
+    events: BTreeMap<(i64, bool, u64), Event>,
     /// Since the clock last advanced.
     events_at_once: u32,
     /// When the patience with each question ends, in that order. Most are answered before: those are no events.
@@ -283,18 +284,19 @@ impl World {
 
     fn post(&mut self, after_ms: i64, event: Event) {
         self.number += 1;
-        self.events.insert((self.now_ms + after_ms, self.number), event);
+        self.events
+            .insert((self.now_ms + after_ms, true, self.number), event);
     }
 
     /// What happens next, and when.
     fn pop(&mut self) -> Option<(i64, Event)> {
-        let ((next_ms, _), _) = self.events.first_key_value()?;
+        let ((next_ms, ..), _) = self.events.first_key_value()?;
         while let Some((at, ticket)) = self.deadlines.pop_front_if(|(at, _)| *at <= *next_ms) {
             if self.asked.get(&ticket).is_some_and(|asked| !asked.is_on_its_way) {
                 return Some((at, Event::Answer(ticket, None)));
             }
         }
-        self.events.pop_first().map(|((at, _), event)| (at, event))
+        self.events.pop_first().map(|((at, ..), event)| (at, event))
     }
 
     fn next(&mut self) -> Result<(), Violation> {
@@ -323,7 +325,8 @@ impl World {
             .and_then(|id| self.hosts.get(&id))
             .map_or(0, |host| host.paused_until);
         if paused_until > self.now_ms {
-            self.post(paused_until - self.now_ms, event);
+            self.number += 1;
+            self.events.insert((paused_until, false, self.number), event);
             return Ok(());
         }
         match event {

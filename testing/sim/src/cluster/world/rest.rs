@@ -37,7 +37,8 @@ impl World {
     /// Goes on, with no node slow, for as long as there is a reason.
     fn run_without_faults(&mut self, unrest: fn(&World) -> Option<String>) -> Result<(), Violation> {
         for host in self.hosts.values_mut() {
-            (host.paused_until, host.hung_until) = (0, 0);
+            // A pause runs to its end: what has arrived during it must come before what arrives later.
+            host.hung_until = 0;
             (host.disk_ms, host.loader_ms) = (self.pace.disk_ms, self.pace.loader_ms);
         }
         let until = self.now_ms + REST_MS;
