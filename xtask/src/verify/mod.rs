@@ -9,13 +9,15 @@ use crate::build::{BuildAhead, FEATURES};
 use crate::run::{cargo, root, run, step};
 use crate::tidy::{PREFIX, packages};
 use crate::{docs, tidy};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use passed::Tree;
 use std::time::Instant;
 use steps::{STEPS, Step};
 
 /// The steps that `--quick` runs before the tests of what has changed.
 const QUICK: [&str; 7] = ["tidy", "fmt", "ruff", "mypy", "features", "typescript", "clippy"];
+/// The last steps. Each uses about one core or mostly waits, so they run side by side.
+const TOGETHER: [&str; 3] = ["dashboard", "console", "counts"];
 /// The steps that hold the tests of a directory, which `--quick` runs if that has changed.
 const TESTED_BY_STEP: [(&str, &str); 3] = [
     ("python", "crates/python/"),
@@ -28,7 +30,10 @@ pub(crate) fn verify() -> Result<()> {
     let mut gate = Gate::resuming();
     let is_due = |step: &Step| step.name == "counts" && !gate.has_passed(step);
     let _ahead = (tools::VALGRIND.is_installed() && STEPS.iter().any(is_due)).then(BuildAhead::start);
-    let outcome = STEPS.iter().try_for_each(|step| gate.run(step));
+    let (last, first): (Vec<&Step>, Vec<&Step>) =
+        STEPS.iter().partition(|step| TOGETHER.contains(&step.name));
+    let outcome = first.iter().try_for_each(|step| gate.run(step));
+    let outcome = outcome.and_then(|()| gate.run_together(&last));
     gate.report();
     outcome.and_then(|()| passed::note_commit())
 }
@@ -118,9 +123,35 @@ impl Gate {
     }
 
     fn run(&mut self, step: &Step) -> Result<()> {
-        let name = step.name;
-        eprintln!("== {name}");
-        let outcome = self.outcome(step).with_context(|| format!("{name} failed"));
+        eprintln!("== {}", step.name);
+        self.note(step.name, self.outcome(step))
+    }
+
+    fn run_together(&mut self, steps: &[&Step]) -> Result<()> {
+        eprintln!(
+            "== {}",
+            steps.iter().map(|step| step.name).collect::<Vec<_>>().join(", ")
+        );
+        let gate = &*self;
+        let outcomes: Vec<_> = std::thread::scope(|scope| {
+            let threads: Vec<_> = steps
+                .iter()
+                .map(|step| scope.spawn(move || gate.outcome(step)))
+                .collect();
+            let ended = threads.into_iter().map(|thread| thread.join());
+            ended
+                .map(|it| it.unwrap_or_else(|_| bail!("it ended with a panic")))
+                .collect()
+        });
+        let noted = steps
+            .iter()
+            .zip(outcomes)
+            .map(|(step, outcome)| self.note(step.name, outcome));
+        noted.collect::<Vec<_>>().into_iter().collect()
+    }
+
+    fn note(&mut self, name: &str, outcome: Result<String>) -> Result<()> {
+        let outcome = outcome.with_context(|| format!("{name} failed"));
         let words = outcome.as_deref().unwrap_or("FAILED");
         eprintln!("== {name}: {words}");
         self.lines.push(format!("{name:<15} {words}"));
