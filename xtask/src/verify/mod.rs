@@ -16,8 +16,8 @@ use steps::{STEPS, Step};
 
 /// The steps that `--quick` runs before the tests of what has changed.
 const QUICK: [&str; 7] = ["tidy", "fmt", "ruff", "mypy", "features", "typescript", "clippy"];
-/// The last steps. Each uses about one core or mostly waits, so they run side by side.
-const TOGETHER: [&str; 3] = ["dashboard", "console", "counts"];
+/// The last steps. Each uses about one core, so they run side by side.
+const TOGETHER: [&str; 2] = ["console", "counts"];
 /// The steps that hold the tests of a directory, which `--quick` runs if that has changed.
 const TESTED_BY_STEP: [(&str, &str); 3] = [
     ("python", "crates/python/"),
