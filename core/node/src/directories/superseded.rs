@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 
 use metadata::Image;
 use metadata::image::DIRECTORY_LOST;
-use model::{BrokerId, TopicPartition};
+use model::{BrokerId, TopicPartition, Uuid};
 use storage::{FolderKind, OpenError};
 
 use super::assigned_dir;
+use crate::PartitionKey;
 use crate::kept::OpenedDir;
 
 /// Adds to the partitions that are hosted `elsewhere` those of `opened` that the metadata assigns to another directory, if that
 /// has a log too, or is offline while this one has been. A log that an operator has moved by hand is neither. `dirs` are the
-/// online directories, and `is_one_away` says that `log.dirs` has others.
+/// online directories, and `is_one_away` says that `log.dirs` has others. A replica that the running broker has as `misplaced` in
+/// this directory was last served here, whatever the metadata says.
 ///
 /// The metadata also names a directory that has only a future log. So if that one may still return, and no other broker leads,
 /// the log here may be the only one: this directory has to wait, with its journal, and that is the error.
@@ -22,6 +24,7 @@ pub fn superseded(
     image: &Image,
     broker: BrokerId,
     mut elsewhere: BTreeSet<TopicPartition>,
+    misplaced: &[(PartitionKey, Uuid)],
 ) -> Result<BTreeSet<TopicPartition>, OpenError> {
     let id = opened.directory_id;
     let registered = image.cluster.broker(broker).map(|broker| &broker.log_dirs);
@@ -32,6 +35,7 @@ pub fn superseded(
     for folder in folders.into_iter().filter(|it| it.kind == FolderKind::Live) {
         let name = folder.topic_partition;
         let topic = image.topics.by_name(&name.topic);
+        let topic = topic.filter(|topic| !misplaced.contains(&((topic.id, name.partition), id)));
         let Some(known) = topic.and_then(|topic| topic.partition(name.partition)) else {
             continue;
         };
@@ -59,4 +63,68 @@ pub fn superseded(
         elsewhere.insert(name);
     }
     Ok(elsewhere)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::sync::Arc;
+
+    use metadata::Delta;
+    use model::BrokerEpoch;
+    use storage::{LogDir, SimDisk};
+    use wire::internal::metadata_log::{PartitionRecord, RegisterBrokerRecord, TopicRecord};
+
+    use super::*;
+
+    // Found by the simulator: the log was set aside, its directory was then recorded, and the replica stayed offline.
+    #[test]
+    fn a_rebuilt_log_whose_directory_is_not_recorded_yet_survives_an_outage() {
+        let [topic_id, lost, own, other] = [1, 2, 3, 4].map(|byte| Uuid([byte; 16]));
+        let broker = RegisterBrokerRecord {
+            broker_id: 1,
+            log_dirs: vec![other],
+            ..RegisterBrokerRecord::default()
+        };
+        let topic = TopicRecord {
+            name: "t".into(),
+            topic_id,
+        };
+        let partition = PartitionRecord {
+            partition_id: 0,
+            topic_id,
+            replicas: vec![1, 2],
+            directories: vec![lost, other],
+            isr: vec![2],
+            leader: 2,
+            ..PartitionRecord::default()
+        };
+        let mut image = Image::default();
+        for record in [broker.into(), topic.into(), partition.into()] {
+            image.apply(&record, &mut Delta::default()).unwrap();
+        }
+        let log_dir = LogDir::open(Arc::new(SimDisk::new(0)), Path::new("/data")).unwrap();
+        log_dir.disk().create_dir_all(Path::new("/data/t-0")).unwrap();
+        log_dir.note_lives(Some(BrokerEpoch(0)), None).unwrap();
+        let opened = OpenedDir {
+            directory_id: own,
+            last_shutdown: log_dir.take_last_shutdown().unwrap(),
+            lives: log_dir.lives().unwrap(),
+            log_dir: Arc::new(log_dir),
+        };
+        let count = |served_in| {
+            let misplaced = [((topic_id, 0), served_in)];
+            superseded(
+                &opened,
+                (&[], false),
+                &image,
+                BrokerId(1),
+                BTreeSet::new(),
+                &misplaced,
+            )
+            .unwrap()
+            .len()
+        };
+        assert_eq!((count(own), count(other)), (0, 1));
+    }
 }

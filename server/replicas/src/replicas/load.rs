@@ -112,7 +112,7 @@ pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
         };
         let dir = HostedDir::new(opened.log_dir.clone(), opened.directory_id, holds, health.clone());
         let is_needed = holds == Holds::MetadataLog || open.dirs.len() == 1;
-        let elsewhere = superseded(open, opened, BTreeSet::new());
+        let elsewhere = superseded(open, opened, BTreeSet::new(), &[]);
         match elsewhere.and_then(|it| load_dir(open, &dir, opened.last_shutdown, &files, &it)) {
             Err(error) if is_needed => return Err(error.into()),
             Err(error) => {
@@ -139,6 +139,7 @@ fn superseded(
     open: &OpenReplicas,
     opened: &OpenedDir,
     elsewhere: BTreeSet<TopicPartition>,
+    misplaced: &[(node::PartitionKey, Uuid)],
 ) -> Result<BTreeSet<TopicPartition>, OpenError> {
     if open.config.log_dirs.len() < 2 {
         return Ok(elsewhere);
@@ -153,7 +154,14 @@ fn superseded(
         open.dirs.as_slice(),
         !open.config.log_dirs.iter().all(|path| is_open(path)),
     );
-    node::directories::superseded(opened, dirs, &open.image, open.config.node_id, elsewhere)
+    node::directories::superseded(
+        opened,
+        dirs,
+        &open.image,
+        open.config.node_id,
+        elsewhere,
+        misplaced,
+    )
 }
 
 /// Opens the logs of one directory of a broker that runs, and has these partitions in others.
@@ -162,9 +170,10 @@ pub(super) fn load_again(
     opened: &OpenedDir,
     dir: &Arc<HostedDir>,
     elsewhere: BTreeSet<TopicPartition>,
+    misplaced: &[(node::PartitionKey, Uuid)],
 ) -> Result<(Topics, Repairs), ReplicasError> {
     let files = OpenFiles::beside(elsewhere.len(), open.descriptors);
-    let elsewhere = superseded(open, opened, elsewhere)?;
+    let elsewhere = superseded(open, opened, elsewhere, misplaced)?;
     let (loaded, repairs) = load_dir(open, dir, opened.last_shutdown, &files, &elsewhere)?;
     Ok((take_in(loaded)?, repairs))
 }

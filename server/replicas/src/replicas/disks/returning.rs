@@ -157,7 +157,8 @@ impl Keeper {
         };
         let members = replicas.dirs.iter().flat_map(|dir| dir.members());
         let served: BTreeSet<TopicPartition> = members.map(|it| it.topic_partition().clone()).collect();
-        let (topics, repairs) = load_again(&open, opened, dir, served).map_err(words)?;
+        let (topics, repairs) =
+            load_again(&open, opened, dir, served, &replicas.misplaced()).map_err(words)?;
         let lacking: BTreeSet<Key> = repairs.lacking.into_iter().collect();
         let losses = self
             .outages

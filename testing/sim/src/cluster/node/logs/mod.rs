@@ -197,8 +197,15 @@ impl Logs {
             .iter()
             .enumerate()
             .any(|(index, it)| index != slot && it.dir.is_none());
-        let elsewhere =
-            superseded(opened, (&online, is_one_away), image, self.broker, hosted).map_err(halt)?;
+        let elsewhere = superseded(
+            opened,
+            (&online, is_one_away),
+            image,
+            self.broker,
+            hosted,
+            &self.misplaced(image),
+        )
+        .map_err(halt)?;
         let (disk, checkpoints) = (&**dir.disk(), dir.checkpoints().map_err(halt)?);
         let journal = JournalContent::read(disk, dir.path()).map_err(halt)?;
         if let Some(damage) = journal.damage().first() {
