@@ -242,6 +242,12 @@ const SUITES: &[Suite] = &[
                 nodes: Nodes::Three,
                 ..ONE_NODE
             },
+            // Its two consumers must be in the first generation together, as with Kafka's default.
+            Stage {
+                prefix: "0089",
+                settings: &["group.initial.rebalance.delay.ms=3000"],
+                ..ONE_NODE
+            },
             Stage {
                 prefix: "0102",
                 settings: &["group.initial.rebalance.delay.ms=3000"],
