@@ -8,7 +8,7 @@ use metadata::Image;
 use metadata::image::DIRECTORY_MIGRATING;
 use model::{BrokerId, Offset, TopicPartition, Uuid};
 use replication::Replica;
-use storage::{Arrival, Assigned, FoundFuture, FutureFate, LogCopy, LogDir, MoveError, Switch, settle_moves};
+use storage::{Arrival, Assigned, FoundFuture, LogCopy, LogDir, MoveError, Switch, settle_moves};
 
 use crate::early_mark::EarlyMark;
 use crate::kept::OpenedDir;
@@ -44,8 +44,7 @@ pub struct FutureLog {
     pub noted: Option<Arrival>,
 }
 
-/// Calls [`settle_moves`] at startup, for those of the `configured` directories that work. A replica of which only an incomplete
-/// future log is left starts empty in a directory that the metadata trusts, so it is noted as lacking records.
+/// Calls [`settle_moves`] at startup, for those of the `configured` directories that work.
 pub fn settle(image: &Image, broker: BrokerId, dirs: &[OpenedDir], configured: usize) -> Vec<FoundFuture> {
     let assigned = |name: &TopicPartition| {
         let topic = image.topics.by_name(&name.topic)?;
@@ -61,21 +60,7 @@ pub fn settle(image: &Image, broker: BrokerId, dirs: &[OpenedDir], configured: u
         })
     };
     let log_dirs: Vec<&LogDir> = dirs.iter().map(|dir| &*dir.log_dir).collect();
-    let mut found = settle_moves(&log_dirs, configured, assigned);
-    for future in &mut found {
-        let name = &future.folder.topic_partition;
-        if let (FutureFate::SetAside(_), Some(replica), Some(dir)) =
-            (&future.fate, assigned(name), log_dirs.get(future.dir))
-        {
-            let all = dir
-                .lacking()
-                .map(|known| [known, vec![(replica.topic_id, name.partition)]].concat());
-            if let Err(error) = all.and_then(|all| dir.note_lacking(&all)) {
-                future.fate = FutureFate::Failed(error);
-            }
-        }
-    }
-    found
+    settle_moves(&log_dirs, configured, assigned)
 }
 
 /// Whether a future log that has caught up may replace the current one. The metadata must name its directory first (KIP-858), if

@@ -225,7 +225,7 @@ struct Survey<'a> {
 }
 
 /// Completes or tidies up what moves have left, ours or Apache Kafka's, before any log is opened. `dirs` are those that can be
-/// used of the `configured` ones.
+/// used of the `configured` ones. A replica of which only an incomplete future log is left is noted as lacking records.
 pub fn settle_moves(
     dirs: &[&LogDir],
     configured: usize,
@@ -293,9 +293,13 @@ impl Survey<'_> {
         if assigned.is_some() && !self.sees_all {
             return Ok(FutureFate::Undecided);
         }
+        // The replica is about to start empty in a directory that the metadata trusts, and this folder is the last sign of it.
+        let note_lacking =
+            || assigned.map_or(Ok(()), |it| dir.add_lacking((it.topic_id, partition.partition)));
         let names = dir.disk.list(&future.path)?;
         let files = names.iter().filter_map(|entry| parse_name(&entry.name));
         let Some((newest, _)) = files.filter(|(_, kind)| *kind == FileKind::Log).max() else {
+            note_lacking()?;
             return discard();
         };
         let is_here = assigned.is_some_and(|assigned| assigned.dir == Some(index));
@@ -307,6 +311,7 @@ impl Survey<'_> {
             Some(stray) => is_here || self.strays.iter().any(|(_, it)| it.path.ends_with(&stray)),
         };
         if !is_whole || assigned.is_none() || topic_id.is_none() {
+            note_lacking()?;
             return dir
                 .rename_as(&future.path, FolderKind::Stray)
                 .map(FutureFate::SetAside);

@@ -97,6 +97,15 @@ impl LogDir {
         self.disk.replace(&self.path.join(LACKING), lines.as_bytes())
     }
 
+    /// Adds one partition to the note, durably.
+    pub(super) fn add_lacking(&self, partition: (Uuid, i32)) -> io::Result<()> {
+        let mut all = self.lacking()?;
+        if !all.contains(&partition) {
+            all.push(partition);
+        }
+        self.note_lacking(&all)
+    }
+
     /// The controller knows of them. Durable with the next note of lives.
     pub fn forget_lacking(&self) -> io::Result<()> {
         self.disk.remove_file_if_there(&self.path.join(LACKING)).map(drop)

@@ -272,6 +272,28 @@ fn a_copy_that_is_not_known_to_be_whole_never_becomes_the_log() {
 }
 
 #[test]
+fn a_replica_left_with_an_incomplete_future_log_is_noted_as_lacking_wherever_the_power_fails() {
+    for (calls, has_segments) in (0..40).flat_map(|calls| [(calls, true), (calls, false)]) {
+        let disk = SimDisk::new(calls);
+        let ([source, target], log) = (dirs(&disk), filled(&disk));
+        let future = target.make_future(&partition(), TOPIC_ID, Uuid([9; 16])).unwrap();
+        let mut copy = LogCopy::begin(&target, &future, TOPIC_ID).unwrap();
+        if has_segments {
+            copy.finish(&log.to_copy().unwrap()).unwrap();
+        }
+        source.remove_folder(log.dir()).unwrap();
+        source.sync_names().unwrap();
+        disk.cut_power_after(calls);
+        settle(&[&source, &target], Some(1));
+        drop((log, copy, source, target));
+        disk.crash();
+        let [source, target] = dirs(&disk);
+        settle(&[&source, &target], Some(1));
+        assert_eq!(target.lacking().unwrap(), [(TOPIC_ID, 0)], "after {calls} calls");
+    }
+}
+
+#[test]
 fn the_copy_of_a_topic_that_is_gone_is_discarded_and_a_long_name_has_none() {
     let disk = SimDisk::new(4);
     let ([source, target], _log) = (dirs(&disk), filled(&disk));
