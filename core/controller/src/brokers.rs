@@ -142,6 +142,23 @@ pub fn fence_expired_brokers(
     }
 }
 
+/// Fences a broker whose process is known to be dead, without waiting for its session. The reply is whether it was unfenced. If
+/// the process lives after all, its next heartbeat unfences it.
+pub fn fence_dead_broker(
+    context: &Context<'_>,
+    sessions: &mut BrokerSessions,
+    id: BrokerId,
+    epoch: BrokerEpoch,
+) -> Decision<bool> {
+    if !context.registered(id, epoch).is_ok_and(|broker| !broker.fenced) {
+        return Decision::without_records(false);
+    }
+    sessions.end(id, epoch);
+    let mut records = context.departures(&[id]);
+    records.extend(context.fence(id));
+    Decision { records, reply: true }
+}
+
 /// Decides that a broker is forgotten. It stays in the assignment of its partitions, but is neither in sync nor eligible:
 /// whoever comes with its id is another one, with empty disks.
 pub fn unregister_broker(

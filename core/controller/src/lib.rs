@@ -50,7 +50,7 @@ pub use alter_configs::{
 };
 pub use alter_partition::{AlterPartitionReply, ProposalError, ProposedPartition, alter_partition};
 pub use bootstrap::{ChosenLevels, FeatureError, bootstrap_records, default_levels, format_records};
-pub use brokers::{BrokerError, fence_expired_brokers, unregister_broker};
+pub use brokers::{BrokerError, fence_dead_broker, fence_expired_brokers, unregister_broker};
 pub use client_quotas::{CLIENT_ID, IP, QuotaAlteration, QuotaError, USER, alter_client_quotas};
 pub use create_partitions::{CreatePartitions, CreatePartitionsReply, create_partitions};
 pub use create_topics::{CreateTopic, CreateTopicsReply, CreatedTopic, create_topics};

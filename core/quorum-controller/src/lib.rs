@@ -11,10 +11,10 @@ use std::collections::VecDeque;
 
 use controller::{
     BrokerSessions, Context, Decision, Settings, balance_leaders, elect_unclean_leaders,
-    fence_expired_brokers, remove_expired_tokens, unclean_elections,
+    fence_dead_broker, fence_expired_brokers, remove_expired_tokens, unclean_elections,
 };
 use metadata::{Delta, Image, Replay};
-use model::{BrokerId, LeaderEpoch, Offset};
+use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
 use quorum::raft::{Flight, Input, Node, Raft, Request, Response, Ticket};
 use quorum::{Change, Effect, LogError, Member, OpenedMember, SnapshotJob, Unchanged};
 
@@ -40,6 +40,8 @@ pub enum Happening {
     Expired(Vec<BrokerId>),
     /// Something that people should know; the node goes on.
     Warning(String),
+    /// This broker is being fenced because its process is dead.
+    Died(BrokerId),
 }
 
 /// A stretch of the log that is committed.
@@ -86,6 +88,9 @@ pub struct Upkeep {
 
 /// How often silent brokers are looked for.
 const LOOK_EVERY_MS: i64 = 500;
+/// A controller that takes over so soon after its predecessor died fences that node's broker. After a longer outage other
+/// brokers may have died too, and those that expire together all stay eligible.
+const DEATH_COUNTS_MS: i64 = 2_000;
 /// So many partitions get another leader at a time, at most: clients are not all sent elsewhere at once.
 const BALANCED_MAX: usize = 1_000;
 
@@ -102,6 +107,8 @@ pub struct QuorumController {
     happenings: Vec<Happening>,
     /// When another controller gave a sign of life last.
     led_ms: Option<i64>,
+    /// The broker in the process of the previous controller, and when that process began to refuse connections.
+    dead_leader: Option<(BrokerId, BrokerEpoch, i64)>,
     /// Leaders that were elected since the last flush and may lack records.
     unclean: usize,
     /// A decision since the last flush found no room, or no descriptor.
@@ -121,6 +128,7 @@ impl QuorumController {
             effects: VecDeque::new(),
             happenings: Vec::new(),
             led_ms: None,
+            dead_leader: None,
             unclean: 0,
             has_lacked: false,
             settings,
@@ -133,10 +141,21 @@ impl QuorumController {
     pub fn step(&mut self, now_ms: i64, input: Input) -> Result<Vec<Happening>, Broken> {
         let is_tick = matches!(input, Input::Tick);
         let is_answer = matches!(input, Input::Response(..));
+        let is_refusal = matches!(input, Input::ConnectionRefused(_));
+        let followed = self.raft().responsive_leader();
         self.effects.extend(self.member.step(now_ms, input)?);
         self.take_effects(now_ms)?;
         if is_answer && self.active.is_none() && self.raft().leader().is_some() && !self.raft().is_leader() {
-            self.led_ms = Some(now_ms);
+            (self.led_ms, self.dead_leader) = (Some(now_ms), None);
+        }
+        if let Some(id) = followed.filter(|_| is_refusal && self.raft().leader().is_none()) {
+            self.dead_leader = self.image().cluster.broker(id).map(|it| (id, it.epoch, now_ms));
+        }
+        if self.is_active()
+            && let Some((id, epoch, since_ms)) = self.dead_leader.take()
+            && now_ms - since_ms <= DEATH_COUNTS_MS
+        {
+            self.fence_dead(now_ms, id, epoch)?;
         }
         if is_tick {
             self.look_after_brokers(now_ms)?;
@@ -144,6 +163,18 @@ impl QuorumController {
             self.look_after_tokens(now_ms)?;
         }
         self.flush(now_ms)
+    }
+
+    /// The process that registered a broker with this epoch is dead. The active controller fences it; others ignore this.
+    pub fn broker_died(&mut self, now_ms: i64, id: BrokerId, epoch: BrokerEpoch) -> Result<Vec<Happening>, Broken> {
+        self.fence_dead(now_ms, id, epoch)?;
+        self.flush(now_ms)
+    }
+
+    fn fence_dead(&mut self, now_ms: i64, id: BrokerId, epoch: BrokerEpoch) -> Result<(), Broken> {
+        let fenced = self.decide_alone(now_ms, |turn| fence_dead_broker(&turn.context, turn.sessions, id, epoch))?;
+        self.happenings.extend((fenced == Some(true)).then_some(Happening::Died(id)));
+        Ok(())
     }
 
     /// `broker.session.timeout.ms`, as this controller applies it.
@@ -474,250 +505,4 @@ impl QuorumController {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::path::{Path, PathBuf};
-    use std::sync::Arc;
-
-    use controller::{
-        BrokerHeartbeat, BrokerRegistration, BrokerWish, CreateTopic, KeptLogs, Mode, create_topics,
-        default_levels, format_records, heartbeat, register_broker,
-    };
-    use metadata::image::supported_features;
-    use model::Uuid;
-    use quorum::raft::{Candidacy, LogPoint, RaftConfig, ReplicaKey, VoterNode, VoterSet};
-    use quorum::{FirstVoters, OpenMember, QuorumConfig, Voter, write_first_snapshot};
-    use storage::{Disk, Random, SimDisk, SimFaults};
-
-    use super::*;
-
-    /// One of so many controllers.
-    fn controller(disk: &SimDisk, id: i32, voters: i32) -> QuorumController {
-        let disk: Arc<dyn Disk> = Arc::new(disk.clone());
-        let dir = Path::new("/data");
-        disk.create_dir_all(dir).unwrap();
-        let records = format_records(&default_levels(None, &Default::default()).unwrap());
-        write_first_snapshot(&*disk, dir, FirstVoters::Configured, &records, 0).unwrap();
-        let directory_id = Uuid([1; 16]);
-        let voter = |id| VoterNode {
-            key: ReplicaKey { id, directory_id },
-            node: Node {
-                id,
-                endpoints: Arc::new([]),
-            },
-        };
-        let opened = OpenMember {
-            disk,
-            log_dir: PathBuf::from(dir),
-            voter: Voter {
-                id,
-                directory_id,
-                endpoints: Vec::new(),
-            },
-            configured: VoterSet((1..=voters).map(BrokerId).map(voter).collect()),
-            bootstrap: Vec::new(),
-            times: RaftConfig::default(),
-            config: QuorumConfig::default(),
-            random: Random::new(id.unsigned_abs().into()),
-        };
-        let settings = Settings {
-            unclean_leader_election: true,
-            ..Settings::default()
-        };
-        let upkeep = Upkeep {
-            session_timeout_ms: 9_000,
-            balance_every_ms: None,
-            unclean_every_ms: 5_000,
-            tokens_every_ms: 3_600_000,
-        };
-        QuorumController::new(opened.open(0).unwrap(), settings, upkeep)
-    }
-
-    /// A controller that leads a quorum of its own.
-    fn alone(disk: &SimDisk) -> QuorumController {
-        let mut alone = controller(disk, 1, 1);
-        alone.step(0, Input::Tick).unwrap();
-        assert!(alone.is_active());
-        alone
-    }
-
-    fn wish(alone: &mut QuorumController, id: i32, wish: BrokerWish) {
-        let told = alone.decide(0, |turn| {
-            let beat = BrokerHeartbeat {
-                id: BrokerId(id),
-                epoch: turn.context.image.cluster.broker(BrokerId(id)).unwrap().epoch,
-                applied: Offset(i64::MAX),
-                wish,
-                offline_log_dirs: Vec::new(),
-                cordoned_log_dirs: None,
-            };
-            heartbeat(&turn.context, turn.sessions, 0, &beat)
-        });
-        told.unwrap().reply.unwrap();
-    }
-
-    /// The same with two brokers, and a partition that both have.
-    fn with_a_partition() -> QuorumController {
-        let mut alone = alone(&SimDisk::new(1));
-        for id in 1..=2 {
-            let broker = BrokerRegistration {
-                id: BrokerId(id),
-                incarnation_id: Uuid([7; 16]),
-                endpoints: Vec::new(),
-                features: supported_features(),
-                rack: None,
-                log_dirs: vec![Uuid([8 + id as u8; 16])],
-                kept: KeptLogs::default(),
-                amends: None,
-            };
-            let joined = alone.decide(0, |turn| {
-                register_broker(&turn.context, turn.sessions, 0, &broker)
-            });
-            joined.unwrap().reply.unwrap();
-            wish(&mut alone, id, BrokerWish::Serve);
-        }
-        let topic = CreateTopic {
-            name: "t".into(),
-            num_partitions: 1,
-            replication_factor: 2,
-            ..CreateTopic::default()
-        };
-        let mut number = 0;
-        let mut entropy = || {
-            number += 1;
-            number
-        };
-        let made = alone.decide(0, |turn| {
-            create_topics(&turn.context, &[topic], Mode::Commit, &mut entropy)
-        });
-        made.unwrap().reply[0].1.as_ref().unwrap();
-        alone
-    }
-
-    fn is_told(happenings: Vec<Happening>) -> bool {
-        happenings.contains(&Happening::Unclean(1))
-    }
-
-    #[test]
-    fn what_the_file_allows_by_now_is_elected_though_leaderships_are_not_balanced() {
-        let mut alone = with_a_partition();
-        alone.settings.unclean_leader_election = false;
-        wish(&mut alone, 2, BrokerWish::Fence);
-        wish(&mut alone, 1, BrokerWish::Fence);
-        wish(&mut alone, 2, BrokerWish::Serve);
-        assert!(!is_told(alone.step(5_000, Input::Tick).unwrap()));
-        alone.settings.unclean_leader_election = true;
-        assert!(!is_told(alone.step(9_999, Input::Tick).unwrap()));
-        assert!(is_told(alone.step(10_000, Input::Tick).unwrap()));
-    }
-
-    #[test]
-    fn a_leader_that_may_lack_records_is_told_of_whoever_elected_it() {
-        let mut alone = with_a_partition();
-        wish(&mut alone, 2, BrokerWish::Fence);
-        wish(&mut alone, 1, BrokerWish::Fence);
-        assert!(!is_told(alone.flush(0).unwrap()));
-        wish(&mut alone, 2, BrokerWish::Serve);
-        assert!(is_told(alone.flush(0).unwrap()));
-        assert!(!is_told(alone.flush(0).unwrap()), "it is told once");
-    }
-
-    #[test]
-    fn a_broker_that_is_not_admitted_stays_fenced_however_often_it_is_heard() {
-        let mut alone = with_a_partition();
-        for (present, is_fenced) in [(&[2][..], true), (&[1, 2], false)] {
-            let told = alone.decide(0, |turn| {
-                turn.sessions
-                    .admit_only(present.iter().copied().map(BrokerId).collect());
-                fence_expired_brokers(&turn.context, turn.sessions, 0)
-            });
-            told.unwrap();
-            wish(&mut alone, 1, BrokerWish::Serve);
-            alone.flush(0).unwrap();
-            assert_eq!(
-                alone.image().cluster.broker(BrokerId(1)).unwrap().fenced,
-                is_fenced
-            );
-        }
-    }
-
-    /// Lets time pass for controllers whose messages arrive at once; yields the place of the one that decides then.
-    fn run(nodes: &mut [QuorumController], times_ms: std::ops::Range<i64>) -> usize {
-        for now_ms in times_ms.step_by(50) {
-            let mut inputs: VecDeque<_> = (0..nodes.len()).map(|place| (place, Input::Tick)).collect();
-            while let Some((place, input)) = inputs.pop_front() {
-                let happenings = match nodes[place].step(now_ms, input) {
-                    // It waits for room, as in a broker.
-                    Err(broken) if broken.shortage().is_some() => continue,
-                    stepped => stepped.unwrap(),
-                };
-                for happening in happenings {
-                    inputs.push_back(match happening {
-                        Happening::Send(Flight(flight), to, request) => {
-                            let ticket = Ticket(flight * 10 + place as u64);
-                            (to.id.0 as usize - 1, Input::Request(ticket, request))
-                        }
-                        Happening::Reply(Ticket(ticket), response) => (
-                            ticket as usize % 10,
-                            Input::Response(Flight(ticket / 10), response),
-                        ),
-                        _ => continue,
-                    });
-                }
-            }
-        }
-        nodes.iter().position(QuorumController::is_active).unwrap()
-    }
-
-    #[test]
-    fn a_controller_without_room_leaves_the_lead_to_others_if_they_are_a_majority() {
-        for (voters, is_replaced) in [(1, false), (2, false), (3, true)] {
-            let disks: Vec<_> = (0..voters).map(|_| SimDisk::new(1)).collect();
-            let nodes = disks
-                .iter()
-                .zip(1..)
-                .map(|(disk, id)| controller(disk, id, voters));
-            let mut nodes: Vec<_> = nodes.collect();
-            let first = run(&mut nodes, 0..8_000);
-            disks[first].set_faults(SimFaults {
-                capacity: disks[first].used(),
-                ..SimFaults::default()
-            });
-            // More than the last page of the log has left.
-            let levels = format_records(&default_levels(None, &Default::default()).unwrap());
-            let decision = Decision {
-                records: vec![levels; 100].concat(),
-                reply: (),
-            };
-            let refused = nodes[first].decide(8_000, |_| decision).unwrap_err();
-            assert!(matches!(refused.why, Undecided::Lacking(_)));
-            assert_eq!(run(&mut nodes, 8_000..9_000) != first, is_replaced);
-        }
-    }
-
-    #[test]
-    fn a_controller_that_is_deposed_while_descriptors_lack_decides_nothing_more() {
-        let disk = SimDisk::new(1);
-        let mut alone = alone(&disk);
-        disk.set_faults(SimFaults {
-            open_errors: 1_000_000,
-            ..SimFaults::default()
-        });
-        let key = |id| ReplicaKey {
-            id: BrokerId(id),
-            directory_id: Uuid::ZERO,
-        };
-        let vote = Request::Vote(Candidacy {
-            epoch: LeaderEpoch(5),
-            candidate: key(2),
-            voter: key(1),
-            end: LogPoint::default(),
-            is_pre_vote: true,
-        });
-        let lacking = alone.step(0, Input::Request(Ticket(1), vote)).unwrap_err();
-        assert!(lacking.shortage().is_some());
-        assert!(alone.decide(0, |_| Decision::without_records(())).is_err());
-        assert!(alone.flush(0).is_err());
-        disk.set_faults(SimFaults::default());
-        assert!(alone.flush(0).unwrap().contains(&Happening::Resigned));
-    }
-}
+mod tests;

@@ -59,6 +59,8 @@ moments! {
     JournalFull,
     /// A broker has asked to be fenced because its disk hangs.
     Withdrew,
+    /// A controller has fenced a broker without waiting for its session.
+    FencedAsDead,
     /// A broker has stopped without the controller's approval.
     ShutdownTimedOut,
     /// A failed log directory is online again.

@@ -69,6 +69,13 @@ impl Raft {
             None
         };
         let is_granted = refusal.is_none() && self.grants(scene, candidacy);
+        if let Role::Prospective(election) = &mut self.role
+            && refusal.is_none()
+            && !is_granted
+        {
+            // The candidate's log is shorter. It has lost its leader by now, so it may grant what it rejected before.
+            election.refused.remove(&candidacy.candidate.id);
+        }
         if is_granted && !candidacy.is_pre_vote {
             self.give_vote(scene, candidacy.candidate);
             // Who was elected gets its time, or every vote would be followed by another election.

@@ -5,7 +5,7 @@ use model::{BrokerId, LeaderEpoch, Offset};
 use wire::records::batches;
 
 use super::ensemble::RESTORED;
-use super::{Body, ENSEMBLE, Fetch, LogPoint, Node, Output, Raft, Refusal, Request, Response, Role, Scene};
+use super::{Body, ENSEMBLE, Fetch, Flight, LogPoint, Node, Output, Raft, Refusal, Request, Response, Role, Scene, VoterNode};
 
 /// What a follower remembers of its leader.
 #[derive(Clone, Debug)]
@@ -84,6 +84,35 @@ impl Raft {
         }
         self.fetch_on(scene, leader);
         false
+    }
+
+    /// A leader that refuses connections is dead, and its fetch timeout is not awaited. If that is wrong, the voters that still
+    /// reach it reject the pre-vote.
+    pub(super) fn connection_refused(&mut self, scene: &mut Scene<'_>, flight: Flight) {
+        let to = self.sent.get(&flight).map(|sent| sent.to);
+        self.failed(scene, flight);
+        let (Role::Follower(following), Some(leader)) = (&self.role, self.leader.as_ref().map(|it| it.id)) else {
+            return;
+        };
+        if to != Some(leader) || self.is_of_ensemble() {
+            return;
+        }
+        let timeout_at = following.silent_since + self.config.fetch_timeout_ms;
+        let until = match following.heard_since {
+            Some(_) => timeout_at.min(scene.now_ms + self.succession_delay_ms(leader)),
+            // Its address may be wrong for this node.
+            None => timeout_at,
+        };
+        self.refused_in = Some(self.remembered.epoch);
+        self.leader = None;
+        self.role = Role::Unattached { until };
+    }
+
+    /// All voters notice a dead leader within one retry backoff. They stand one after another, so that the vote is not split.
+    fn succession_delay_ms(&self, dead: BrokerId) -> i64 {
+        let is_before = |voter: &&VoterNode| voter.key.id != dead && voter.key.id < self.key.id;
+        let rank = self.voters.latest().0.iter().filter(is_before).count();
+        self.config.retry_backoff_ms + i64::try_from(rank).unwrap_or(0) * self.config.election_timeout_ms / 10
     }
 
     /// Asks for what comes next, of the log or of a snapshot, once what came before is on the disk.

@@ -128,6 +128,8 @@ pub enum Input {
     Resign,
     /// An ensemble says who leads in an epoch, or that nobody does any more: see [`ENSEMBLE`].
     Appointed(LeaderEpoch, Option<Node>),
+    /// A request has failed because nothing listens at its address.
+    ConnectionRefused(Flight),
 }
 
 /// What is to be done, in the order of the list.
@@ -238,6 +240,8 @@ pub struct Raft {
     bootstrap: Vec<Node>,
     /// Who leads by the word of others. It is asked too: a log that is behind may not know it as a voter.
     rumoured: Option<Node>,
+    /// The last epoch whose leader refused a connection. Other nodes may not have noticed yet, so their word does not count.
+    refused_in: Option<LeaderEpoch>,
     /// Whom an ensemble has named last. It is asked again when it falls silent.
     appointee: Option<Node>,
     /// See [`Raft::vouch_for`].
@@ -299,6 +303,7 @@ impl Raft {
             voters: start.voters,
             bootstrap: start.bootstrap,
             rumoured: None,
+            refused_in: None,
             appointee: None,
             vouched: Offset::ZERO,
             asked_last: 0,
@@ -376,6 +381,14 @@ impl Raft {
         self.leader.as_ref()
     }
 
+    /// The leader that this node follows, if it has responded to a fetch.
+    pub fn responsive_leader(&self) -> Option<BrokerId> {
+        match &self.role {
+            Role::Follower(following) => following.heard_since.and(self.leader.as_ref()).map(|it| it.id),
+            _ => None,
+        }
+    }
+
     /// Whether this node leads, even if it may not decide yet.
     pub fn is_leader(&self) -> bool {
         matches!(self.role, Role::Leader(_))
@@ -423,6 +436,7 @@ impl Raft {
             Input::Request(ticket, request) => self.asked(scene, ticket, request),
             Input::Response(flight, response) => self.answered(scene, flight, response),
             Input::Failed(flight) => self.failed(scene, flight),
+            Input::ConnectionRefused(flight) => self.connection_refused(scene, flight),
             Input::Appended => self.is_writing = false,
             Input::Synced(end) => self.durable_end = self.durable_end.max(end),
             Input::Restored(voters) => {
@@ -601,7 +615,7 @@ impl Raft {
         }
         // A leader that has fallen silent is followed again when it speaks itself. Others may not have noticed yet, and
         // voters that believe one another would never elect anybody.
-        let asks_voters = !self.may_stand() && !self.is_of_ensemble();
+        let asks_voters = !self.may_stand() && !self.is_of_ensemble() && self.refused_in != Some(standing.epoch);
         let is_news = self.remembered.leader.is_none() || leader.id == from || asks_voters;
         if is_news {
             self.follow(scene, standing.epoch, leader);

@@ -541,3 +541,71 @@ fn an_ensemble_that_has_forgotten_takes_nothing_from_the_log() {
     let out = stage.appoint(2, 3);
     assert!(matches!(out[0], Output::Halt(_)), "{out:?}");
 }
+
+fn pre_votes(out: &[Output]) -> Vec<(Flight, i32)> {
+    let sent = out.iter().filter_map(|output| match output {
+        Output::Send(flight, to, Request::Vote(it)) if it.is_pre_vote => Some((*flight, to.id.0)),
+        _ => None,
+    });
+    sent.collect()
+}
+
+/// Node 1 has fetched from leader 2, which then refuses a connection.
+fn with_dead_leader() -> Stage {
+    let mut stage = Stage::new(&[1]);
+    let (flight, _) = fetch(&stage.follow(1, 2)).unwrap();
+    stage.fetched(flight, 1, 2);
+    let (flight, _) = fetch(&stage.step(Input::Appended)).unwrap();
+    stage.step(Input::ConnectionRefused(flight));
+    stage
+}
+
+#[test]
+fn a_leader_that_refuses_connections_is_replaced_without_the_fetch_timeout() {
+    let mut stage = with_dead_leader();
+    assert!(stage.raft.leader().is_none() && stage.votes(1, 3, true));
+    assert_eq!(pre_votes(&stage.wait()).len(), 2);
+    assert_eq!(stage.now_ms, RaftConfig::default().retry_backoff_ms);
+}
+
+#[test]
+fn any_other_failure_of_a_fetch_keeps_the_leader() {
+    let mut stage = Stage::new(&[1]);
+    let (flight, _) = fetch(&stage.follow(1, 2)).unwrap();
+    stage.fetched(flight, 1, 2);
+    let (flight, _) = fetch(&stage.step(Input::Appended)).unwrap();
+    stage.step(Input::Failed(flight));
+    assert!(fetch(&stage.wait()).is_some() && !stage.votes(1, 3, true));
+}
+
+#[test]
+fn a_leader_that_was_never_reached_gets_its_fetch_timeout() {
+    let mut stage = Stage::new(&[1]);
+    let (flight, _) = fetch(&stage.follow(1, 2)).unwrap();
+    stage.step(Input::ConnectionRefused(flight));
+    while pre_votes(&stage.wait()).is_empty() {}
+    assert_eq!(stage.now_ms, RaftConfig::default().fetch_timeout_ms);
+}
+
+#[test]
+fn a_voter_that_noticed_the_dead_leader_late_is_asked_again_if_its_log_is_shorter() {
+    let mut stage = with_dead_leader();
+    let (flight, _) = pre_votes(&stage.wait())[1];
+    let rejected = Response {
+        standing: Standing {
+            refusal: None,
+            epoch: LeaderEpoch(1),
+            leader: Some(node(2)),
+        },
+        body: Body::Vote { is_granted: false },
+    };
+    assert_eq!(pre_votes(&stage.step(Input::Response(flight, rejected))), []);
+    let out = stage.ask(Request::Vote(Candidacy {
+        epoch: LeaderEpoch(1),
+        candidate: key(3),
+        voter: key(1),
+        end: LogPoint::default(),
+        is_pre_vote: true,
+    }));
+    assert!(matches!(pre_votes(&out)[..], [(_, 3)]));
+}

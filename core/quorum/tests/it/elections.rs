@@ -293,7 +293,11 @@ impl World {
                 self.step(to, Input::Response(flight, response));
             }
             Message::Failed(flight) => {
-                self.step(to, Input::Failed(flight));
+                let input = match flight.0 % 2 {
+                    0 => Input::Failed(flight),
+                    _ => Input::ConnectionRefused(flight),
+                };
+                self.step(to, input);
             }
         }
     }

@@ -71,10 +71,20 @@ pub enum RequestError {
 }
 
 impl RequestError {
+    /// Whether the peer's host is up and nothing listens on the port.
+    pub fn is_connection_refused(&self) -> bool {
+        matches!(self, RequestError::Disconnected { reason, .. } if **reason == connection_refused())
+    }
+
     pub(super) fn disconnected(address: &Arc<str>, reason: impl ToString) -> RequestError {
         RequestError::Disconnected {
             address: address.clone(),
             reason: reason.to_string().into(),
         }
     }
+}
+
+/// The reason of a [`RequestError::Disconnected`] for a refused connection.
+pub(super) fn connection_refused() -> String {
+    std::io::Error::from(rustix::io::Errno::CONNREFUSED).to_string()
 }

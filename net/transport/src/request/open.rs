@@ -10,10 +10,12 @@ use std::time::Duration;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::error::RequestError;
+use super::error::{RequestError, connection_refused};
 use crate::options::TcpOptions;
 use crate::security::Security;
 use crate::tls::{HandshakeError, Session, Verdict};
+
+const TIMED_OUT: &str = "connection setup timed out";
 
 /// Finds the addresses of `host:port`, the best first. It may wait: it has a thread to itself.
 pub type Lookup = fn(&str) -> io::Result<Vec<SocketAddr>>;
@@ -77,6 +79,12 @@ pub(super) fn explained(error: RequestError, verdict: Option<&Verdict>) -> Reque
 }
 
 impl OpenOptions {
+    /// Connects to `host:port` and closes the connection, without sending anything.
+    pub async fn probe(&self, address: &str) -> Result<(), RequestError> {
+        let connected = self.connect(address).await;
+        connected.map(drop).map_err(|reason| RequestError::disconnected(&address.into(), reason))
+    }
+
     /// The handshake of TLS with `host:port`, if there is to be one.
     pub(super) async fn shake_hands(
         &self,
@@ -103,28 +111,31 @@ impl OpenOptions {
         })
     }
 
-    /// Connects to the first address of `host:port` that takes it; the error is the reason of the last that did not.
+    /// Connects to the first address of `host:port` that takes it.
     pub(super) async fn connect(&self, address: &str) -> Result<TcpStream, String> {
         let deadline = Instant::now() + self.connection_setup_timeout;
         let found = match timeout_at(deadline, self.look_up(address)).await {
             Ok(found) => found.map_err(|error| error.to_string())?,
             Err(_) => return Err("DNS lookup timed out".to_owned()),
         };
-        let mut reason = "the host name resolves to no address".to_owned();
+        let mut reasons = Vec::new();
         for (tried, socket_address) in found.iter().enumerate() {
             // One that never answers leaves time for those behind it.
             let others = u32::try_from(found.len() - tried).unwrap_or(u32::MAX);
             let share = deadline.saturating_duration_since(Instant::now()) / others;
-            reason = match timeout(share, TcpStream::connect(socket_address)).await {
+            reasons.push(match timeout(share, TcpStream::connect(socket_address)).await {
                 Ok(Ok(socket)) => match self.tcp.apply(&socket) {
                     Ok(()) => return Ok(socket),
                     Err(error) => error.to_string(),
                 },
                 Ok(Err(error)) => error.to_string(),
-                Err(_) => "connection setup timed out".to_owned(),
-            };
+                Err(_) => TIMED_OUT.to_owned(),
+            });
         }
-        Err(reason)
+        // The peer may live at an address that timed out. One that has no route, as IPv6 often does, says nothing.
+        let telling = [TIMED_OUT.to_owned(), connection_refused()];
+        let reason = telling.into_iter().find(|it| reasons.contains(it)).or(reasons.pop());
+        Err(reason.unwrap_or_else(|| "the host name resolves to no address".to_owned()))
     }
 
     async fn look_up(&self, address: &str) -> io::Result<Vec<SocketAddr>> {

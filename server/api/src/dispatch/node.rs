@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, OnceLock, Weak};
 
-use broker_cluster::controller::{Controller, ControllerThread, QuorumMember};
+use broker_cluster::controller::{Controller, ControllerThread, Liveness, QuorumMember};
 use broker_cluster::metadata::MetadataCache;
 use broker_cluster::{ClusterClient, Creations};
 use broker_config::NodeConfig;
@@ -36,6 +36,8 @@ pub struct Node {
     pub controller: Controller,
     /// Who this node is to the others of the quorum.
     pub member: QuorumMember,
+    /// Detects dead brokers while this node is the active controller.
+    pub liveness: Arc<Liveness>,
     /// The way to other nodes.
     pub peers: Arc<Peers>,
     /// Sends requests to the active controller and to brokers.
@@ -127,6 +129,7 @@ impl Node {
                 peers.clone(),
                 node.clone(),
             )),
+            liveness: Liveness::new(config.clone(), controller, peers.clone()),
             peers,
             logins: Arc::new(logins),
             secured,

@@ -14,7 +14,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::time::Duration;
 
 use controller::{BrokerSessions, Context, Decision, Entropy};
-use model::{BrokerId, Offset};
+use model::{BrokerEpoch, BrokerId, Offset};
 use quorum::raft::{Flight, Input, Request, Response, Ticket, VoterSet};
 use quorum::{Change, LogError, Petition, Seat, SnapshotJob};
 use quorum_controller::{Broken, Committed, Happening, QuorumController, Turn, Undecided};
@@ -90,8 +90,10 @@ enum Task {
     Asked(Request, oneshot::Sender<Response>),
     /// Another node has answered; `None` if it has not.
     Answered(Flight, Option<Response>),
-    /// The ensemble says who leads, or that this node does not.
+    /// An input from the ensemble, or a refused connection.
     Told(Input),
+    /// The process of a broker is dead.
+    Died(BrokerId, BrokerEpoch),
     /// The voters are to change.
     Change(Change, Ack, oneshot::Sender<Changed>),
     /// The leader has answered what this node asked for itself.
@@ -210,7 +212,12 @@ impl Controller {
         let _ = self.tasks.send(Task::Answered(flight, response));
     }
 
-    /// What the ensemble has to say.
+    /// Has a broker fenced whose process is dead.
+    pub(super) fn broker_died(&self, id: BrokerId, epoch: BrokerEpoch) {
+        let _ = self.tasks.send(Task::Died(id, epoch));
+    }
+
+    /// Passes an input to the quorum.
     pub(super) fn tell(&self, input: Input) {
         let _ = self.tasks.send(Task::Told(input));
     }
@@ -375,6 +382,10 @@ impl Running {
             }
             Task::Answered(flight, None) => self.step(Input::Failed(flight))?,
             Task::Told(input) => self.step(input)?,
+            Task::Died(id, epoch) => {
+                let fenced = measured::call(&mut self.node, &self.metrics, |node| node.broker_died(quorum_ms(), id, epoch));
+                self.carry_out(fenced)?;
+            }
             Task::Change(change, ack, asker) => self.change_voters(&change, ack, asker)?,
             Task::Petitioned(petition, outcome) => self.petitioned(&petition, outcome),
             Task::Look(look) => look(&self.node),
@@ -504,6 +515,11 @@ impl Running {
                 );
             }
             Happening::Expired(brokers) => self.log_expired(&brokers),
+            Happening::Died(BrokerId(broker)) => tracing::warn!(
+                event = "broker_died",
+                broker,
+                "fencing broker {broker}: it closed its connections and refuses new ones (fast.failover.enable)"
+            ),
             Happening::Warning(what) => {
                 if let Some(left_out) = self.refusals.permit() {
                     tracing::warn!(left_out, "{what}");

@@ -6,6 +6,7 @@ mod early_users;
 mod fetch_size;
 mod generation;
 mod host;
+mod liveness;
 pub mod messages;
 mod open;
 mod outside;
@@ -17,6 +18,7 @@ pub use clock::quorum_ms;
 pub use early_users::EarlyUsers;
 pub use fetch_size::trimmed;
 pub use host::{Ack, Controller};
+pub use liveness::Liveness;
 pub use open::{ControllerThread, OpenController, OpenControllerError, QuorumMember};
 
 #[cfg(test)]

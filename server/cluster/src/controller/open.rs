@@ -178,6 +178,7 @@ impl OpenController<'_> {
             metrics: self.metrics,
             member: member.clone(),
             request_timeout,
+            reports_refusals: config.sessions.fast_failover,
             log_fetch: Arc::new(FetchSize::new(config.quorum.fetch_max_bytes)),
             snapshot_fetch: Arc::new(FetchSize::new(config.quorum.fetch_snapshot_max_bytes)),
             controller,

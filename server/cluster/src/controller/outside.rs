@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use broker_network::peers::{Address, Lane, PeerError, Peers};
 use broker_runtime::metrics::Metrics;
 use metadata_zookeeper::Question;
-use quorum::raft::{ENSEMBLE, Flight, Node, Raft, Request, Response};
+use quorum::raft::{ENSEMBLE, Flight, Input, Node, Raft, Request, Response};
 use quorum::{Change, Petition};
 use tokio::sync::mpsc;
 use wire::Request as WireRequest;
@@ -26,6 +26,8 @@ pub(super) struct Outside {
     pub(super) metrics: Arc<Metrics>,
     pub(super) member: QuorumMember,
     pub(super) request_timeout: Duration,
+    /// `fast.failover.enable`.
+    pub(super) reports_refusals: bool,
     pub(super) log_fetch: Arc<FetchSize>,
     pub(super) snapshot_fetch: Arc<FetchSize>,
     pub(super) controller: Controller,
@@ -100,11 +102,15 @@ impl Outside {
         let generations = self.member.me.generations.clone();
         let asked_in = generations.id();
         let (size, sent, timeout) = (size.cloned(), Instant::now(), self.request_timeout);
+        let reports_refusals = self.reports_refusals;
         under_way.fetch_add(1, Ordering::AcqRel);
         self.exchange(&address, Lane::Quorum, timeout, request, move |answer| {
             under_way.fetch_sub(1, Ordering::AcqRel);
             if let Some(size) = size {
                 size.observe(sent.elapsed(), timeout);
+            }
+            if reports_refusals && matches!(&answer, Err(PeerError::Request(it)) if it.is_connection_refused()) {
+                return controller.tell(Input::ConnectionRefused(flight));
             }
             let response = answer.ok().and_then(|(_, response)| read(response));
             generations.pass(asked_in, response, |response| {

@@ -205,6 +205,8 @@ pub struct SessionsConfig {
     pub initial_registration_timeout_ms: i64,
     /// Whether a broker hands over what it leads before it stops.
     pub controlled_shutdown: bool,
+    /// Whether a node that refuses connections is dead without a timeout.
+    pub fast_failover: bool,
 }
 
 impl SessionsConfig {
@@ -214,6 +216,7 @@ impl SessionsConfig {
             session_timeout_ms: reader.time("broker.session.timeout.ms"),
             initial_registration_timeout_ms: reader.time("initial.broker.registration.timeout.ms"),
             controlled_shutdown: reader.flag("controlled.shutdown.enable"),
+            fast_failover: reader.flag("fast.failover.enable"),
         }
     }
 

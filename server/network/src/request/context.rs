@@ -99,7 +99,7 @@ pub struct ConnectionInfo {
     pub muted_until_ms: AtomicI64,
     /// Whether it has produced a batch without a producer id, which a retry would duplicate.
     pub lacks_idempotence: AtomicBool,
-    /// What ends with it: share sessions.
+    /// What its end triggers: the end of share sessions, or a check of the broker that sent heartbeats on it.
     pub at_end: OnceLock<AtEnd>,
 }
 

@@ -157,6 +157,8 @@ pub(crate) enum Change {
 #[derive(Clone, Debug)]
 pub(crate) enum Answer {
     Quorum(raft::Response),
+    /// To a request of the quorum: nothing listens.
+    ConnectionRefused,
     Registered(Result<BrokerEpoch, BrokerError>),
     Beat(Result<HeartbeatReply, BrokerError>),
     Altered(Result<AlterPartitionReply, BrokerError>),

@@ -39,6 +39,8 @@ broker_keys! {
         "The voters of a static quorum, as a list of id@host:port. Must be the same on every node. Leave it unset for a dynamic quorum.";
     "controller.socket.timeout.ms" Int "30000", ANY, ReadOnly, LATER;
     "create.topic.policy.class.name" Class NONE, ANY, ReadOnly, LATER;
+    "fast.failover.enable" Boolean "true", ANY, ReadOnly,
+        "Whether a node that closes its connections and refuses new ones is treated as dead at once. Its broker is then fenced, and a controller is replaced, without waiting for a timeout. Gracchus-specific.";
     "initial.broker.registration.timeout.ms" Int "60000", ANY, ReadOnly,
         "How long a starting broker tries to register with the controller before it exits.";
     "leader.imbalance.check.interval.seconds" Long "300", at_least(1), ReadOnly,

@@ -27,7 +27,7 @@ impl Handler for BrokerHeartbeat {
         Some(Response::refused(Refusal::CLUSTER))
     }
 
-    fn handle(node: &Arc<Node>, _: &RequestContext, request: Request) -> Reply<Response> {
+    fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let beat = Heartbeat {
             id: BrokerId(request.broker_id),
             epoch: BrokerEpoch(request.broker_epoch),
@@ -41,6 +41,7 @@ impl Handler for BrokerHeartbeat {
             offline_log_dirs: request.offline_log_dirs,
             cordoned_log_dirs: request.cordoned_log_dirs,
         };
+        node.liveness.heartbeat(&context.connection, beat.id, beat.epoch);
         let decided = node
             .controller
             .ask_for_node(move |context, sessions, now_ms| heartbeat(context, sessions, now_ms, &beat));

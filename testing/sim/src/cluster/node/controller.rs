@@ -9,7 +9,7 @@ use ::controller::{
     heartbeat, register_broker,
 };
 use metadata::image::ConfigKind;
-use model::{BrokerEpoch, Offset, Uuid};
+use model::{BrokerEpoch, BrokerId, Offset, Uuid};
 use planted::Plant;
 use quorum::raft::{Input, RaftConfig};
 use quorum::{OpenMember, QuorumConfig};
@@ -22,6 +22,7 @@ use super::logs::DIR;
 use super::reassigning::{plant_in_records, reassign};
 use super::voting::voter;
 use super::{Alarm, Answer, Flight, Node, Order, Pause, Question, Start, Ticket};
+use crate::report::Moment;
 use crate::violation::{Halt, halt};
 
 /// `broker.session.timeout.ms`.
@@ -87,6 +88,13 @@ impl Node {
         self.take_happenings(happened)
     }
 
+    /// A broker's heartbeat connection has closed, and its listener refuses connections.
+    pub(crate) fn broker_died(&mut self, id: BrokerId, epoch: BrokerEpoch, now_ms: i64) -> Result<(), Halt> {
+        let happened = self.quorum.broker_died(now_ms, id, epoch).map_err(halt)?;
+        self.take_happenings(happened)?;
+        self.settle(now_ms)
+    }
+
     fn take_happenings(&mut self, happened: Vec<Happening>) -> Result<(), Halt> {
         self.has_stepped = true;
         for happening in happened {
@@ -110,6 +118,7 @@ impl Node {
                 }
                 // Whether they do lack some is for the witness to say.
                 Happening::Unclean(_) | Happening::Expired(_) => {}
+                Happening::Died(_) => self.orders.push(Order::Happened(Moment::FencedAsDead)),
                 Happening::Warning(what) => return Err(Halt(what)),
             }
         }

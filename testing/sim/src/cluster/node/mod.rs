@@ -131,7 +131,7 @@ pub(crate) struct Node {
     stage: Stage,
     intent: Intent,
     /// Set once the broker acts on the metadata.
-    epoch: Option<BrokerEpoch>,
+    pub(crate) epoch: Option<BrokerEpoch>,
     held: VecDeque<Held>,
     to_load: VecDeque<Box<Committed>>,
     is_proposing: bool,
@@ -264,6 +264,9 @@ impl Node {
         match (flight, answer) {
             (Flight::Quorum(flight), Some(Answer::Quorum(response))) => {
                 self.step(Input::Response(flight, response), now_ms)?
+            }
+            (Flight::Quorum(flight), Some(Answer::ConnectionRefused)) if self.make == Make::Own => {
+                self.step(Input::ConnectionRefused(flight), now_ms)?
             }
             (Flight::Quorum(flight), _) => self.step(Input::Failed(flight), now_ms)?,
             (Flight::Petition(petition), answer) => self.petitioned(&petition, answer.as_ref(), now_ms),

@@ -71,8 +71,11 @@ impl World {
                 delay_ms,
                 Event::Question(to, host.life, ticket, Box::new(question)),
             ),
-            // The connection is refused.
-            false => self.post(delay_ms, Event::Answer(ticket, None)),
+            false => {
+                let is_refused = host.is_up && matches!(question, Question::Quorum(_));
+                let answer = is_refused.then(|| Box::new(Answer::ConnectionRefused));
+                self.post(delay_ms, Event::Answer(ticket, answer));
+            }
         }
     }
 

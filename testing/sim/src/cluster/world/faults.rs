@@ -8,7 +8,7 @@ use storage::{Random, SimDisk, SimFaults};
 
 use super::super::node::Node;
 use super::super::setup::{Setup, one_of};
-use super::{Answer, Event, World};
+use super::{Answer, Event, Traffic, World};
 use crate::records::numbered;
 use crate::report::Moment;
 use crate::violation::Violation;
@@ -135,6 +135,8 @@ impl World {
             70..=74 => self.network.toggle_loss(&mut self.random),
             75..=84 => self.slow_down(id),
             85..=89 => self.with_running(id, Node::shut_down)?,
+            // A firewall that resets and refuses connections looks like a death.
+            90 => self.report_death(id),
             _ => self.read(id)?,
         }
         Ok(())
@@ -240,10 +242,14 @@ impl World {
     /// A process ends, alone or with its machine; the node is started again some time.
     pub(super) fn lose(&mut self, id: BrokerId, end: End) {
         self.tell(|| format!("node {id} is lost: {end:?}"));
+        if end == End::Kill {
+            self.report_death(id);
+        }
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.node.is_some()) else {
             return;
         };
         (host.node, host.paused_until, host.hung_until) = (None, 0, 0);
+        host.is_up = end == End::Kill;
         host.heal();
         match end {
             End::PowerCut | End::NewDisk | End::NewMetadataDisk => {
@@ -275,6 +281,18 @@ impl World {
             }
         }
         self.start_later(id);
+    }
+
+    /// The controller sees a broker's connection close and its listener refuse another, unless the network is in the way.
+    fn report_death(&mut self, id: BrokerId) {
+        let epoch = self.node(id).and_then(|node| node.epoch);
+        let controller = self.witness.newest_controller().filter(|it| *it != id && Some(*it) != self.kafkas);
+        if let Some((epoch, controller)) = epoch.zip(controller)
+            && let Some(life) = self.hosts.get(&controller).map(|host| host.life)
+            && let Some(delay_ms) = self.delay_ms((id.0, controller.0), Traffic::Lifecycle)
+        {
+            self.post(delay_ms, Event::Died(controller, life, (id, epoch)));
+        }
     }
 
     /// A node gets slow in one way, or its disk fails; or it is as fast as it was.

@@ -10,7 +10,7 @@ mod rest;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use metadata::Image;
-use model::{BrokerId, ProducerId};
+use model::{BrokerEpoch, BrokerId, ProducerId};
 use quorum::raft::ReplicaKey;
 use replication::Acks;
 use storage::{Random, SimDisk, SimFaults};
@@ -49,6 +49,8 @@ struct Host {
     /// Counts its processes: what was meant for an earlier one does not reach a later one.
     life: u64,
     node: Option<Node>,
+    /// Whether the machine outlived its last process, so that it refuses connections.
+    is_up: bool,
     /// Calls of its disk fail now and then: it may stop for that.
     faults: Option<SimFaults>,
     /// Its process stands still until then.
@@ -115,6 +117,8 @@ enum Event {
     Question(BrokerId, u64, Ticket, Box<Question>),
     Answer(Ticket, Option<Box<Answer>>),
     Alarm(BrokerId, u64, Alarm),
+    /// A process learns that this broker is dead.
+    Died(BrokerId, u64, (BrokerId, BrokerEpoch)),
     Start(BrokerId),
     Produce(usize),
     Act(usize),
@@ -314,7 +318,7 @@ impl World {
         );
         self.now_ms = at.max(self.now_ms);
         let process = match &event {
-            Event::Question(id, ..) | Event::Alarm(id, ..) => Some(*id),
+            Event::Question(id, ..) | Event::Alarm(id, ..) | Event::Died(id, ..) => Some(*id),
             Event::Answer(ticket, _) => match self.asked.get(ticket).map(|asked| asked.asker) {
                 Some(Asker::Node { id, .. }) => Some(id),
                 _ => None,
@@ -329,6 +333,10 @@ impl World {
             self.events.insert((paused_until, false, self.number), event);
             return Ok(());
         }
+        self.dispatch(event)
+    }
+
+    fn dispatch(&mut self, event: Event) -> Result<(), Violation> {
         match event {
             Event::Question(.., ticket, question)
                 if !question.may_be_late() && !self.asked.contains_key(&ticket) =>
@@ -344,6 +352,9 @@ impl World {
             Event::Answer(ticket, answer) => self.answer(ticket, answer.map(|answer| *answer)),
             Event::Alarm(id, life, alarm) => {
                 self.with_node(id, life, |node, now_ms| node.alarm(alarm, now_ms))
+            }
+            Event::Died(id, life, (dead, epoch)) => {
+                self.with_node(id, life, |node, now_ms| node.broker_died(dead, epoch, now_ms))
             }
             Event::Start(id) => self.start(id),
             Event::Produce(producer) => {
@@ -524,7 +535,7 @@ impl World {
             }
             Err(Halt(reason)) => return Err(Violation(format!("node {id} does not start: {reason}"))),
         }
-        host.life += 1;
+        (host.life, host.is_up) = (host.life + 1, true);
         let life = host.life;
         self.tell(|| format!("node {id} starts, life {life}"));
         self.with_node(id, life, |_, _| Ok(()))
@@ -568,6 +579,7 @@ fn host(id: BrokerId, (setup, works): (Setup, Works), pace: Pace, random: &mut R
         key: first_key(id),
         life: 0,
         node: None,
+        is_up: true,
         faults: None,
         paused_until: 0,
         hung_until: 0,

@@ -1,0 +1,140 @@
+//! Detects dead broker processes on the active controller (`docs/design/replication.md`). Kafka has no counterpart.
+//!
+//! A broker is dead when its heartbeat connection has closed and a listener that accepted a connection before refuses one.
+//! Neither is enough alone: a broker closes the connection after a request timeout, and a firewall may always refuse the
+//! controller. A timeout is no evidence.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use broker_config::NodeConfig;
+use broker_network::peers::{Address, Peers};
+use broker_network::request::{AtEnd, ConnectionInfo, Proof};
+use metadata::image::Broker;
+use model::{BrokerEpoch, BrokerId};
+use parking_lot::Mutex;
+use transport::OpenOptions;
+
+use super::host::Controller;
+use super::open::ControllerThread;
+use crate::metadata::MetadataCache;
+
+const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// Apache Kafka opens its listeners only once it is unfenced, so one failure does not end the search.
+const SEARCHES_MAX: u32 = 5;
+/// The pauses before the probes after a disconnection. A dying process may close its listener last.
+const PAUSES_MS: [u64; 4] = [0, 10, 50, 200];
+
+/// What is known about reaching one registration of a broker.
+struct Reach {
+    epoch: BrokerEpoch,
+    searches: u32,
+    /// A listener that has accepted a connection.
+    address: Option<String>,
+}
+
+/// Watches the heartbeat connections of this controller.
+pub struct Liveness {
+    config: Arc<NodeConfig>,
+    controller: Controller,
+    metadata: Arc<MetadataCache>,
+    peers: Arc<Peers>,
+    brokers: Mutex<BTreeMap<BrokerId, Reach>>,
+}
+
+impl Liveness {
+    pub fn new(config: Arc<NodeConfig>, controller: &ControllerThread, peers: Arc<Peers>) -> Arc<Liveness> {
+        Arc::new(Liveness {
+            config,
+            controller: controller.controller.clone(),
+            metadata: controller.metadata.clone(),
+            peers,
+            brokers: Mutex::default(),
+        })
+    }
+
+    /// A heartbeat has arrived on this connection.
+    pub fn heartbeat(self: &Arc<Self>, connection: &ConnectionInfo, id: BrokerId, epoch: BrokerEpoch) {
+        if !self.config.sessions.fast_failover || connection.proof == Proof::ThisNode || !self.controller.is_active() {
+            return;
+        }
+        connection.at_end.get_or_init(|| {
+            let this = Arc::downgrade(self);
+            AtEnd::new(move || {
+                if let Some(this) = this.upgrade() {
+                    this.peers.run(this.clone().check(id, epoch));
+                }
+            })
+        });
+        let image = self.metadata.image();
+        let Some(broker) = image.cluster.broker(id).filter(|it| it.epoch == epoch) else {
+            return;
+        };
+        if self.begins_search(broker) {
+            self.peers.run(self.clone().search(id, epoch, self.addresses(broker)));
+        }
+    }
+
+    fn begins_search(&self, broker: &Broker) -> bool {
+        let mut brokers = self.brokers.lock();
+        if brokers.get(&broker.id).is_none_or(|it| it.epoch != broker.epoch) {
+            let reach = Reach { epoch: broker.epoch, searches: 0, address: None };
+            brokers.insert(broker.id, reach);
+        }
+        let is_due = |it: &&mut Reach| {
+            it.address.is_none() && it.searches < SEARCHES_MAX && (it.searches == 0 || !broker.fenced)
+        };
+        brokers.get_mut(&broker.id).filter(is_due).map(|it| it.searches += 1).is_some()
+    }
+
+    /// The inter-broker listener, or all listeners where this controller is not configured with its name.
+    fn addresses(&self, broker: &Broker) -> Vec<String> {
+        let named = broker.endpoint(&self.config.inter_broker_listener);
+        let endpoints = broker.endpoints.iter().filter(|it| named.is_none_or(|named| named.name == it.name));
+        let address = |it: &metadata::image::Endpoint| Address { host: it.host.to_string(), port: it.port };
+        endpoints.map(|it| address(it).to_string()).collect()
+    }
+
+    /// Looks for an address that accepts connections.
+    async fn search(self: Arc<Self>, id: BrokerId, epoch: BrokerEpoch, addresses: Vec<String>) {
+        for address in addresses {
+            if probe_options().probe(&address).await.is_ok() {
+                if let Some(reach) = self.brokers.lock().get_mut(&id).filter(|it| it.epoch == epoch) {
+                    reach.address = Some(address);
+                }
+                return;
+            }
+        }
+    }
+
+    /// The heartbeat connection has closed: reports the broker if it is dead.
+    async fn check(self: Arc<Self>, id: BrokerId, epoch: BrokerEpoch) {
+        for pause_ms in PAUSES_MS {
+            tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+            let Some(address) = self.address_to_check(id, epoch) else {
+                return;
+            };
+            if probe_options().probe(&address).await.is_err_and(|it| it.is_connection_refused()) {
+                // If the broker lives after all, the address must prove itself again.
+                self.brokers.lock().remove(&id);
+                return self.controller.broker_died(id, epoch);
+            }
+        }
+    }
+
+    fn address_to_check(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<String> {
+        let address = self.brokers.lock().get(&id).filter(|it| it.epoch == epoch)?.address.clone()?;
+        let image = self.metadata.image();
+        let broker = image.cluster.broker(id).filter(|it| it.epoch == epoch && !it.fenced)?;
+        // A listener can be removed from a running broker.
+        (self.controller.is_active() && self.addresses(broker).contains(&address)).then_some(address)
+    }
+}
+
+fn probe_options() -> OpenOptions {
+    OpenOptions {
+        connection_setup_timeout: PROBE_TIMEOUT,
+        ..OpenOptions::default()
+    }
+}
