@@ -99,7 +99,9 @@ pub trait Checkpointed {
         self.forget_offsets(partition)
             .map_err(OpenError::at(self.dir().path()))?;
         self.dir().note_file_system_of(&place.dir);
-        Log::create(place, topic_id, config, now_ms)
+        let mut log = Log::create(place, topic_id, config, now_ms)?;
+        log.close_file();
+        Ok(log)
     }
 
     /// The first step of a clean shutdown, while the logs are open and nothing syncs them any more.

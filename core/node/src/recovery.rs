@@ -168,6 +168,7 @@ impl Recovery<'_> {
             }
             log.mark_synced(&unsynced);
         }
+        log.close_file();
         Ok(log)
     }
 }

@@ -1,5 +1,5 @@
-//! How many files the process may have open, and who gets how many of them (rule 111). The log of each partition has one
-//! open as long as it is served, and each connection is one.
+//! How many files the process may have open, and who gets how many of them (rule 111). A log has one open while it is
+//! appended to, and each connection is one.
 
 use rustix::process::{Resource, Rlimit};
 
@@ -39,16 +39,10 @@ impl Descriptors {
         (self.all / 2).max(1)
     }
 
-    /// The most partitions that may be made beside that many connections.
-    pub fn for_new_partitions(self, connections: usize) -> usize {
-        self.for_partitions()
-            .saturating_sub(connections.min(self.for_connections()))
-            .max(1)
-    }
-
-    /// The most partitions that are served: those that are there go before connections that may come.
-    pub fn for_partitions(self) -> usize {
-        self.all.saturating_sub(self.reserved()).max(1)
+    /// The most logs that keep their file open beside that many connections.
+    pub fn for_open_logs(self, connections: usize) -> usize {
+        let others = self.reserved() + connections.min(self.for_connections());
+        self.all.saturating_sub(others).max(1)
     }
 }
 
@@ -61,10 +55,10 @@ mod tests {
         for all in [64, 1024, 4096, 1 << 20, usize::MAX] {
             let descriptors = Descriptors { all };
             let connections = descriptors.for_connections();
-            let made = descriptors.for_new_partitions(usize::MAX);
+            let made = descriptors.for_open_logs(usize::MAX);
             assert!(made + connections + descriptors.reserved() <= all, "{all}");
-            assert!(made >= all / 4 && made <= descriptors.for_partitions(), "{all}");
-            assert!(descriptors.for_new_partitions(10) > made, "{all}");
+            assert!(made >= all / 4, "{all}");
+            assert!(descriptors.for_open_logs(10) > made, "{all}");
         }
     }
 

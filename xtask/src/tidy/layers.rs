@@ -102,6 +102,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "quorum",
             "quorum-controller",
             "metadata-zookeeper",
+            "transport",
         ],
     ),
     (

@@ -75,6 +75,11 @@ impl<P, F: Clone> Replica<P, F> {
         self.log.expire_producers(now_ms);
     }
 
+    /// See [`Log::close_file`](storage::Log::close_file).
+    pub fn close_file(&mut self) -> bool {
+        self.log.close_file()
+    }
+
     /// Another configuration of the log from now on.
     pub fn set_log_config(&mut self, config: Arc<LogConfig>) {
         self.log.set_config(config);

@@ -394,7 +394,10 @@ impl Log {
             batch.position += start;
         }
         if let Err(error) = active.append(slices, &placed, self.config.index_interval_bytes) {
-            self.state = WriteState::Torn;
+            // A file that could not be opened was not written.
+            if active.is_kept_open() {
+                self.state = WriteState::Torn;
+            }
             return Err(error.into());
         }
         self.view.log_end_offset = Offset(last_offset.0.saturating_add(1));

@@ -13,7 +13,7 @@ use std::sync::{Arc, Weak};
 
 use model::Offset;
 
-use super::Log;
+use super::{Log, WriteState};
 use super::aside::{Aside, ProducersTaken, WrittenChange, supersede};
 use super::resume::{PointTaken, ResumePoints};
 use crate::disk::{Disk, DiskFile};
@@ -338,6 +338,17 @@ impl Log {
         !self.durability.files.is_empty()
     }
 
+    /// Closes the active segment's file if all its records are durable in it, and returns whether the log holds no file now. The
+    /// next append opens it again.
+    pub fn close_file(&mut self) -> bool {
+        let is_flushed = self.durability.flushed_offset >= self.view.log_end_offset && !self.holds_files();
+        let can_close = is_flushed && self.state == WriteState::Sound && self.unfinished.is_none();
+        if can_close {
+            self.active().close_file();
+        }
+        can_close
+    }
+
     pub(super) fn unsynced(&self) -> Unsynced {
         let durability = &self.durability;
         let mut files: Vec<_> = durability
@@ -345,9 +356,11 @@ impl Log {
             .iter()
             .map(|(_, file)| Arc::clone(file))
             .collect();
-        // The active segment's file is open: this does not fail, nor look at the disk.
         let active = self.active();
-        files.extend(active.log_file());
+        // A closed file has nothing to sync. With an open one this does not fail, nor look at the disk.
+        if active.is_kept_open() {
+            files.extend(active.log_file());
+        }
         let reach = Reach {
             upto: self.view.log_end_offset,
             end: (active.base_offset(), active.size()),

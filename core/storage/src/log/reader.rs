@@ -11,6 +11,9 @@ use super::{AbortedTransaction, EpochEnd, ReadError};
 use crate::epochs::{EpochStart, LeaderEpochs};
 use crate::segment::{Placed, Scanned, Segment, load};
 
+/// Up to this size a read of an idle log is copied, so that a response for thousands of them holds no file descriptors.
+const COPIED_FROM_IDLE_MAX: usize = 64 << 10;
+
 /// Whether the first batch of a read is returned whole though it is larger than asked for (KIP-74, rule 59).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FirstBatch {
@@ -140,14 +143,12 @@ impl LogReader {
             let Some(source) = segment.range_source(self.truncations)? else {
                 break;
             };
-            return Ok(range(
-                segment,
-                source,
-                located,
-                end - located.position,
-                upto,
-                next_base,
-            ));
+            let mut read = range(segment, source, located, end - located.position, upto, next_base);
+            if next_base.is_none() && read.records.len() <= COPIED_FROM_IDLE_MAX && !segment.is_kept_open() {
+                // A failure is left to whoever sends the range, as for any other.
+                read.records = read.records.to_bytes().map_or(read.records, Records::from);
+            }
+            return Ok(read);
         }
         Ok(nothing)
     }

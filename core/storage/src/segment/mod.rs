@@ -62,7 +62,7 @@ pub(crate) struct Segment {
     removed: Mutex<bool>,
 }
 
-/// The `.log` file: kept open while active, and while somebody reads it.
+/// The `.log` file: open while it is appended to or unsynced, and while it is read.
 #[derive(Debug)]
 enum Handle {
     Kept(Arc<dyn DiskFile>),
@@ -224,6 +224,32 @@ impl Segment {
         Ok(file)
     }
 
+    /// The `.log` file, kept open from now on: a sync must use the descriptor that was open during the writes, or it could miss
+    /// their failure.
+    fn keep_open(&self) -> io::Result<Arc<dyn DiskFile>> {
+        if let Handle::Kept(file) = &*locked(&self.handle) {
+            return Ok(Arc::clone(file));
+        }
+        let file = self.log_file()?;
+        *locked(&self.handle) = Handle::Kept(Arc::clone(&file));
+        Ok(file)
+    }
+
+    /// Whether the `.log` file stays open without a reader.
+    pub(crate) fn is_kept_open(&self) -> bool {
+        !matches!(*locked(&self.handle), Handle::Loose(_))
+    }
+
+    /// Closes the `.log` file once no reader needs it.
+    pub(crate) fn close_file(&self) {
+        let mut ranges = locked(&self.ranges);
+        ranges.release();
+        let mut handle = locked(&self.handle);
+        if let Handle::Kept(file) = &*handle {
+            *handle = Handle::Loose(Some(Arc::downgrade(file)));
+        }
+    }
+
     /// Another segment takes the names of these files: whoever reads this one goes on with what is open. All else that may
     /// be asked of it is read before.
     pub(crate) fn detach(&self) -> Result<(), ReadError> {
@@ -314,7 +340,7 @@ impl Segment {
     /// Appends slices that hold these batches, whose positions are where they will lie. On an error nothing counts as
     /// appended, but bytes may lie behind the end: [`Segment::cut_to_size`] removes them.
     pub(crate) fn append(&self, slices: &[IoSlice<'_>], batches: &[Placed], interval: u32) -> io::Result<()> {
-        let file = self.log_file()?;
+        let file = self.keep_open()?;
         let size = self.size();
         file.write_all_at(slices, size)?;
         let mut state = self.write();

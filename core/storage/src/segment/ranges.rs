@@ -29,7 +29,7 @@ const COPIED_MAX: usize = 1 << 20;
 pub(super) struct Ranges {
     /// Those that may be in use, the newest last.
     sources: Vec<Weak<RangeSource>>,
-    /// The newest, while the segment is active: a fetch then allocates nothing for it.
+    /// The newest, while the segment is appended to: a fetch then allocates nothing for it.
     kept: Option<Arc<RangeSource>>,
     /// The number, in its log, of the last truncation of this segment.
     truncation: u64,
@@ -38,7 +38,7 @@ pub(super) struct Ranges {
 }
 
 impl Ranges {
-    /// The segment is sealed: its file is closed once no range needs it.
+    /// The segment is sealed or idle: its file is closed once no range needs it.
     pub(super) fn release(&mut self) {
         self.kept = None;
     }
@@ -95,8 +95,12 @@ impl Segment {
         ranges.may_be_in_sockets |= source.descriptor().is_some();
         ranges.sources.retain(|source| source.strong_count() > 0);
         ranges.sources.push(Arc::downgrade(&source));
-        ranges.kept = self.read().active.is_some().then(|| Arc::clone(&source));
+        ranges.kept = self.is_kept_for_appends().then(|| Arc::clone(&source));
         Ok(Some(source))
+    }
+
+    fn is_kept_for_appends(&self) -> bool {
+        matches!(*locked(&self.handle), Handle::Kept(_))
     }
 
     /// Removes the batches from `position` on, durably. `truncation` is the number of this truncation in its log.

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use broker_config::{Address, NodeConfig};
-use broker_runtime::descriptors::Descriptors;
 use controller::Settings;
 use model::config::{Value, broker_key};
 use model::{BrokerId, Uuid};
@@ -26,7 +25,6 @@ pub(super) fn of_decisions(config: &NodeConfig) -> Settings {
         unclean_leader_election: value(config, "unclean.leader.election.enable")
             == Some(Value::Boolean(true)),
         partitions_max: config.topics.max_partitions,
-        partitions_served_max: Descriptors::of_process().for_new_partitions(config.network.max_connections),
         given: Arc::new(config.properties.clone()),
         ..Settings::default()
     }

@@ -20,6 +20,7 @@ use super::ballast::Ballast;
 use super::disks::Identity;
 use super::journal::DirJournal;
 use super::log_summary::PartitionList;
+use super::open_logs::OpenLogs;
 use super::partition::HostedPartition;
 use super::scrubber::ScrubberInbox;
 use super::start_log::in_units;
@@ -86,6 +87,7 @@ pub(crate) struct HostedDir {
     /// Held while files are synced.
     pub(super) syncing: Mutex<()>,
     pub(super) journal: DirJournal,
+    pub(super) open_logs: OpenLogs,
     pub(super) scrubber: ScrubberInbox,
     /// The partitions that the next tick of the upkeep looks at.
     looked_after: Mutex<Vec<Arc<HostedPartition>>>,
@@ -107,6 +109,7 @@ impl HostedDir {
         id: Uuid,
         holds: Holds,
         health: Arc<DirHealth>,
+        open_logs_max: usize,
     ) -> Arc<HostedDir> {
         Arc::new(HostedDir {
             log_dir,
@@ -126,6 +129,7 @@ impl HostedDir {
             sync_times: Mutex::default(),
             syncing: Mutex::default(),
             journal: DirJournal::default(),
+            open_logs: OpenLogs::new(open_logs_max),
             scrubber: ScrubberInbox::default(),
             looked_after: Mutex::default(),
             broken: Mutex::default(),
@@ -139,7 +143,7 @@ impl HostedDir {
     /// Another directory of the same broker, opened while that runs. It does not count yet.
     pub(super) fn beside(&self, opened: &OpenedDir) -> Arc<HostedDir> {
         let (log_dir, health) = (opened.log_dir.clone(), self.health.clone());
-        HostedDir::new(log_dir, opened.directory_id, Holds::PartitionsOnly, health)
+        HostedDir::new(log_dir, opened.directory_id, Holds::PartitionsOnly, health, self.open_logs.limit())
     }
 
     /// From now on it is one of those without which the node halts.
@@ -228,6 +232,7 @@ impl HostedDir {
     pub(super) fn forget_members(&self) {
         self.members.lock().clear();
         self.looked_after.lock().clear();
+        self.open_logs.clear();
     }
 
     /// Has a partition looked at by the next tick of the upkeep: a tick costs what there is to do, not what is hosted.

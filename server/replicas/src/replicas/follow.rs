@@ -131,6 +131,9 @@ impl FollowerLog for FollowedPartition<'_> {
         marks: LeadersMarks,
     ) -> Result<(), FollowRefused> {
         let partition = self.partition;
+        if !records.is_empty() {
+            partition.make_room();
+        }
         let appended = partition
             .with_files(|replica, woken| replica.append_fetched(asked, records, marks, now_ms(), woken));
         let appended = appended.unwrap_or(Err(FollowRefused::Overtaken));

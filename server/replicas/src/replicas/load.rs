@@ -20,7 +20,6 @@ use model::{BrokerId, TopicPartition, Uuid};
 use node::early_mark::EarlyMark;
 use node::recovery::{Fate, Recovery, expected_replica, lacks_descriptors};
 use parking_lot::Mutex;
-use rustix::io::Errno;
 use storage::{
     Checkpoints, FolderKind, JournalContent, JournalKey, LastShutdown, Log, OpenError, PartitionFolder,
     Replayed, Shutdown,
@@ -51,37 +50,11 @@ struct DirLoad<'a> {
     /// Whether something of it is not where it belongs.
     is_journal_left: AtomicBool,
     repairs: Mutex<Repairs>,
-    files: &'a OpenFiles,
+    descriptors: Descriptors,
+    /// The logs that could not be opened for lack of a descriptor.
+    refused: AtomicUsize,
     /// Partitions that lie in another directory by now.
     superseded: &'a BTreeSet<TopicPartition>,
-}
-
-/// The files that the logs of all directories have open, one each.
-struct OpenFiles {
-    descriptors: Descriptors,
-    /// Partitions that were to be opened.
-    asked: AtomicUsize,
-    /// Those that were left out.
-    refused: AtomicUsize,
-}
-
-impl OpenFiles {
-    /// So many logs are open already.
-    fn beside(open: usize, descriptors: Descriptors) -> OpenFiles {
-        OpenFiles {
-            descriptors,
-            asked: AtomicUsize::new(open),
-            refused: AtomicUsize::new(0),
-        }
-    }
-
-    /// Whether another log may be opened: the node needs some files for everything else.
-    fn take(&self) -> std::io::Result<()> {
-        match self.asked.fetch_add(1, Ordering::Relaxed) < self.descriptors.for_partitions() {
-            true => Ok(()),
-            false => Err(Errno::MFILE.into()),
-        }
-    }
 }
 
 /// What a start has opened, and what it had to repair.
@@ -104,16 +77,17 @@ pub(super) fn topic_config(image: &Image, node: &NodeConfig, topic: &str) -> Arc
 pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
     let health = DirHealth::new(open.dirs.len(), open.halt.clone());
     let (mut dirs, mut repairs, mut all) = (Vec::new(), Vec::new(), Vec::new());
-    let files = OpenFiles::beside(0, open.descriptors);
+    let for_logs = open.descriptors.for_open_logs(open.config.network.max_connections);
+    let open_logs_max = for_logs / open.config.log_dirs.len().max(1);
     for opened in &open.dirs {
         let holds = match opened.log_dir.path() == open.config.metadata_log_dir {
             true => Holds::MetadataLog,
             false => Holds::PartitionsOnly,
         };
-        let dir = HostedDir::new(opened.log_dir.clone(), opened.directory_id, holds, health.clone());
+        let dir = HostedDir::new(opened.log_dir.clone(), opened.directory_id, holds, health.clone(), open_logs_max);
         let is_needed = holds == Holds::MetadataLog || open.dirs.len() == 1;
         let elsewhere = superseded(open, opened, BTreeSet::new(), &[]);
-        match elsewhere.and_then(|it| load_dir(open, &dir, opened.last_shutdown, &files, &it)) {
+        match elsewhere.and_then(|it| load_dir(open, &dir, opened.last_shutdown, &it)) {
             Err(error) if is_needed => return Err(error.into()),
             Err(error) => {
                 let mut failed = Repairs::new(dir.log_dir().path(), opened.last_shutdown.shutdown);
@@ -172,9 +146,8 @@ pub(super) fn load_again(
     elsewhere: BTreeSet<TopicPartition>,
     misplaced: &[(node::PartitionKey, Uuid)],
 ) -> Result<(Topics, Repairs), ReplicasError> {
-    let files = OpenFiles::beside(elsewhere.len(), open.descriptors);
     let elsewhere = superseded(open, opened, elsewhere, misplaced)?;
-    let (loaded, repairs) = load_dir(open, dir, opened.last_shutdown, &files, &elsewhere)?;
+    let (loaded, repairs) = load_dir(open, dir, opened.last_shutdown, &elsewhere)?;
     Ok((take_in(loaded)?, repairs))
 }
 
@@ -208,7 +181,6 @@ fn load_dir(
     open: &OpenReplicas,
     dir: &Arc<HostedDir>,
     last_shutdown: LastShutdown,
-    files: &OpenFiles,
     superseded: &BTreeSet<TopicPartition>,
 ) -> Result<(Vec<Loaded>, Repairs), OpenError> {
     let log_dir = dir.log_dir();
@@ -234,7 +206,8 @@ fn load_dir(
         image: &open.image,
         node: &open.config,
         now_ms: now_ms(),
-        files,
+        descriptors: open.descriptors,
+        refused: AtomicUsize::new(0),
         superseded,
     };
     let live = folders.iter().filter(|folder| folder.kind == FolderKind::Live);
@@ -310,7 +283,7 @@ impl DirLoad<'_> {
     fn offline(&self, partition: &TopicPartition, shutdown: Shutdown, error: &OpenError) -> Hosted {
         self.dir.log_dir().leave_unopened(partition.clone(), shutdown);
         if lacks_descriptors(error) {
-            self.files.refused.fetch_add(1, Ordering::Relaxed);
+            self.refused.fetch_add(1, Ordering::Relaxed);
         } else {
             self.tell(format!("{partition} is offline: {error}"));
         }
@@ -422,7 +395,6 @@ impl DirLoad<'_> {
         config: &TopicConfig,
     ) -> Result<Log, OpenError> {
         let partition = &folder.topic_partition;
-        self.files.take().map_err(OpenError::at(&folder.path))?;
         if self.dir.log_dir().note_file_system_of(&folder.path) {
             tracing::info!(
                 "{partition} is on a different file system than its log directory; its files are synced \
@@ -468,7 +440,6 @@ mod tests {
 
     use super::super::fixture::Fixture;
     use super::super::syncer::sync_now;
-    use super::Descriptors;
     use crate::replicas::fixture::append_value;
 
     /// A node that was stopped with a record in `orders-0` and in `other-0`, and the folder of the first.
@@ -661,31 +632,6 @@ mod tests {
         fixture.open().unwrap();
         let orders = fixture.replicas().partition("orders", 0).unwrap();
         assert_eq!(orders.bounds(), Some((Offset(0), Offset(0))));
-    }
-
-    #[test]
-    fn a_limit_of_open_files_leaves_out_partitions_until_it_is_raised_and_not_the_node() {
-        let mut fixture = Fixture::new();
-        fixture.topic("orders", 20, &[]);
-        fixture.close();
-        let sound = std::mem::replace(&mut fixture.descriptors, Descriptors { all: 16 });
-        let served = |fixture: &Fixture| {
-            let is_served = |index: &i32| fixture.replicas().partition("orders", *index).is_some();
-            (0..20).filter(is_served).count()
-        };
-        fixture.open().unwrap();
-        assert_eq!(served(&fixture), 14);
-        let left = &fixture.replicas().repairs()[0].left;
-        assert!(
-            left.len() == 1
-                && left[0].starts_with("6 partitions")
-                && left[0].contains("the open file limit is 16,"),
-            "{left:?}"
-        );
-        fixture.close();
-        fixture.descriptors = sound;
-        fixture.open().unwrap();
-        assert_eq!(served(&fixture), 20);
     }
 
     #[test]

@@ -21,6 +21,7 @@ mod load;
 mod log_summary;
 mod monitor;
 mod moving;
+mod open_logs;
 mod open_transactions;
 mod partition;
 mod produce;

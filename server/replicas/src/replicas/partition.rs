@@ -40,6 +40,8 @@ pub struct HostedPartition {
     state: Mutex<State>,
     /// What the syncer knows of already, a [`SyncNeed`].
     pub(super) sync_need: AtomicU8,
+    /// Whether it is among a directory's open logs.
+    pub(super) is_open: AtomicBool,
     /// Whether the next look of the upkeep sees it already.
     looked_after: AtomicBool,
     /// Records from here on were appended lately, and are in the page cache.
@@ -119,6 +121,7 @@ impl HostedPartition {
                 on_durable: None,
             }),
             sync_need: AtomicU8::new(SyncNeed::None as u8),
+            is_open: AtomicBool::new(false),
             looked_after: AtomicBool::new(false),
             warm_from: AtomicI64::new(end.0),
             cleaner: Mutex::default(),
@@ -321,6 +324,7 @@ impl HostedPartition {
         }
         wake(woken);
         if let Ok(accepted) = &result {
+            self.note_open();
             self.dir().used(accepted.appended.bytes);
         }
         if let Err(AppendRefused::Log(AppendError::Disk(error))) = &result {
@@ -460,6 +464,7 @@ impl HostedPartition {
     /// Takes note of what a leader sent, and has it synced where that is asked for.
     pub(super) fn fetched(self: &Arc<Self>, appended: &Appended) {
         self.traffic.replicated(appended);
+        self.note_open();
         let (sync_need, needs_upkeep) = {
             let mut state = self.lock();
             let sync_need = state.fetched(appended, &self.warm_from);

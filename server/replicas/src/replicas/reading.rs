@@ -56,7 +56,12 @@ impl HostedPartition {
     ) -> Result<T, E> {
         let attempt = || {
             let planned = self.with(&plan);
-            read(planned.ok_or(LeaderRefusal::NotLeader)??)
+            let result = read(planned.ok_or(LeaderRefusal::NotLeader)??);
+            // Files are opened by name, which a new topic may have by now.
+            match self.home.is_deleted() {
+                true => Err(LeaderRefusal::NotLeader.into()),
+                false => result,
+            }
         };
         let failed = |result: &Result<T, E>| {
             let error = result.as_ref().err().and_then(&read_error);

@@ -12,6 +12,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use node::sync::{DirLogs, Wake, sync_files, sync_together};
+use parking_lot::MutexGuard;
 use storage::{JournalKey, LogDir, Tail, Unsynced};
 
 use super::dir::{HostedDir, has_no_descriptor};
@@ -23,6 +24,9 @@ const MAX_DELAY: Duration = Duration::from_millis(10);
 
 /// How long a sync waits for a descriptor before it tries again.
 const SHORTAGE: Duration = Duration::from_millis(100);
+
+/// Others get a turn to sync after so many logs: writing the leader epochs of 100,000 takes seconds.
+const LOGS_PER_TURN: usize = 2_500;
 
 /// Who waits for a sync.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -241,16 +245,15 @@ impl HostedDir {
     /// One caller at a time: the system tells of a failure once, and nobody else may take his own sync for a good one
     /// before the directory is out of use.
     pub(super) fn sync_files(&self, dirty: &[Arc<HostedPartition>]) {
-        if dirty.is_empty() {
-            // Without a wait for whoever syncs.
-            return;
-        }
-        let _turn = self.syncing.lock();
-        if self.is_failed() {
-            return;
-        }
-        if let Err(error) = sync_files(&mut Members::of(self), dirty) {
-            self.fail(&format!("fsync: {error}"));
+        for some in dirty.chunks(LOGS_PER_TURN) {
+            let turn = self.syncing.lock();
+            if self.is_failed() {
+                return;
+            }
+            if let Err(error) = sync_files(&mut Members::of(self), some) {
+                self.fail(&format!("fsync: {error}"));
+            }
+            MutexGuard::unlock_fair(turn);
         }
     }
 

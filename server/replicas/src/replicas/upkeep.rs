@@ -196,6 +196,7 @@ impl HostedDir {
     /// synced: everything is, here, so that the next start has little to read. Resume points are written by that sync, and
     /// put in place the next time, behind recovery points that cover them.
     pub(super) fn checkpoint_recovery_points(&self) -> std::io::Result<()> {
+        self.close_idle_logs();
         let mut members = self.members();
         let staged: Vec<_> = members
             .iter()

@@ -435,8 +435,10 @@ impl Append {
         config: &TopicConfig,
         records: &Bytes,
     ) -> Option<Result<JudgedBatches, AppendError>> {
-        if partition.is_held() && self.unpacked_max != usize::MAX {
-            // It changes directories: a request handler waits for that.
+        if self.unpacked_max == usize::MAX {
+            partition.make_room();
+        } else if partition.is_held() || partition.needs_room() {
+            // It changes directories, or other logs must be synced and closed first: a request handler waits for that.
             return None;
         }
         let judged = JudgedBatches::judge_within(records, &config.log, self.now_ms, self.unpacked_max);

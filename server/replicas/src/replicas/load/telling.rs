@@ -10,12 +10,12 @@ use super::DirLoad;
 
 impl DirLoad<'_> {
     pub(super) fn tell_of_refused(&self) {
-        let refused = self.files.refused.swap(0, Ordering::Relaxed);
+        let refused = self.refused.swap(0, Ordering::Relaxed);
         if refused > 0 {
-            let (dir, all) = (self.dir.log_dir().path().display(), self.files.descriptors.all);
+            let (dir, all) = (self.dir.log_dir().path().display(), self.descriptors.all);
             self.tell(format!(
-                "{refused} partitions in {dir} are offline (no data is lost): the open file limit is {all}, \
-                 and each partition needs one file; raise the limit (ulimit -n) and restart"
+                "{refused} partitions in {dir} are offline (no data is lost): the open file limit of {all} \
+                 was reached; raise it (ulimit -n) and restart"
             ));
         }
     }

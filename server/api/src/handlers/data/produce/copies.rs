@@ -52,6 +52,7 @@ impl Append {
             self.left_from = Some(slot);
             return PartitionProduceResponse::default();
         }
+        partition.make_room();
         let after = Offset(data.mirrored_after);
         let judged = JudgedBatches::judge_copies(&records, &config.log, after, self.now_ms);
         let metadata = &self.guide.metadata;

@@ -367,6 +367,7 @@ impl Logs {
         for hosted in self.partitions.values_mut() {
             hosted.early.check(&hosted.replica);
             hosted.early.remove_if_unneeded().map_err(halt)?;
+            hosted.replica.close_file();
         }
         for slot in self.dirs().map(|(slot, _)| slot).collect::<Vec<_>>() {
             match self.entropy.below(3) {

@@ -1,0 +1,177 @@
+//! Bounds the file descriptors that a log directory's partitions hold. Kafka has no counterpart: it keeps every segment open.
+//!
+//! A log opens its file for an append and keeps it until the records are durable in it. Idle logs are closed at each recovery
+//! point checkpoint. At the limit, an append that needs another file first has the oldest ones synced and closed.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use parking_lot::Mutex;
+
+use super::dir::HostedDir;
+use super::partition::HostedPartition;
+
+/// This fraction of the limit is closed at a time, so that one sync serves many appends.
+const CLOSED_FRACTION: usize = 4;
+
+/// The partitions of a directory that were appended to since their file was last closed.
+pub(super) struct OpenLogs {
+    limit: usize,
+    /// Oldest first.
+    queue: Mutex<VecDeque<Arc<HostedPartition>>>,
+    /// Includes those that are being closed.
+    count: AtomicUsize,
+    /// Held while logs are closed.
+    closing: Mutex<()>,
+}
+
+impl OpenLogs {
+    pub(super) fn new(limit: usize) -> OpenLogs {
+        OpenLogs {
+            limit: limit.max(1),
+            queue: Mutex::default(),
+            count: AtomicUsize::new(0),
+            closing: Mutex::default(),
+        }
+    }
+
+    pub(super) fn limit(&self) -> usize {
+        self.limit
+    }
+
+    /// Drops the partitions, which hold their directory.
+    pub(super) fn clear(&self) {
+        self.queue.lock().clear();
+    }
+
+    fn is_full(&self) -> bool {
+        self.count.load(Ordering::Relaxed) >= self.limit
+    }
+
+    /// Closes those of the oldest that are flushed after `prepare`. The others go to the back.
+    fn close_oldest(&self, count: usize, prepare: impl FnOnce(&[Arc<HostedPartition>])) {
+        let mut oldest: Vec<_> = {
+            let mut queue = self.queue.lock();
+            let count = count.min(queue.len());
+            queue.drain(..count).collect()
+        };
+        prepare(&oldest);
+        let taken = oldest.len();
+        oldest.retain(|partition| !partition.close_file());
+        self.count.fetch_sub(taken - oldest.len(), Ordering::Relaxed);
+        self.queue.lock().extend(oldest);
+    }
+}
+
+impl HostedDir {
+    /// Closes the files of all logs that are flushed.
+    pub(super) fn close_idle_logs(&self) {
+        let _closing = self.open_logs.closing.lock();
+        self.open_logs.close_oldest(usize::MAX, |_| {});
+        // Truncations, rolls and moves open files too.
+        for partition in self.members().iter().filter(|it| !it.is_open.load(Ordering::Acquire)) {
+            partition.with(|replica, _| replica.close_file());
+        }
+    }
+}
+
+impl HostedPartition {
+    /// Whether an append should be preceded by [`HostedPartition::make_room`].
+    pub fn needs_room(&self) -> bool {
+        !self.is_open.load(Ordering::Acquire) && self.dir().open_logs.is_full()
+    }
+
+    /// Syncs and closes other logs if this one's file would exceed the limit. It waits for a disk. Appends that cannot wait,
+    /// such as the coordinators', exceed the limit instead.
+    pub fn make_room(&self) {
+        if !self.needs_room() {
+            return;
+        }
+        let dir = self.dir();
+        let _closing = dir.open_logs.closing.lock();
+        if dir.open_logs.is_full() {
+            let count = dir.open_logs.limit.div_ceil(CLOSED_FRACTION);
+            dir.open_logs.close_oldest(count, |oldest| dir.sync_files(oldest));
+        }
+    }
+
+    /// Counts its file as open, after an append.
+    pub(super) fn note_open(self: &Arc<Self>) {
+        if !self.is_open.load(Ordering::Acquire) && !self.is_open.swap(true, Ordering::AcqRel) {
+            let open_logs = &self.dir().open_logs;
+            open_logs.count.fetch_add(1, Ordering::Relaxed);
+            open_logs.queue.lock().push_back(self.clone());
+        }
+    }
+
+    /// Returns whether it holds no file now.
+    fn close_file(&self) -> bool {
+        // Under the partition's lock, so that the next append sees it.
+        let closed = self.with(|replica, _| {
+            let is_closed = replica.close_file();
+            self.is_open.store(!is_closed, Ordering::Release);
+            is_closed
+        });
+        closed.unwrap_or(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use broker_runtime::descriptors::Descriptors;
+    use model::Offset;
+    use replication::Acks;
+
+    use super::super::fixture::{Fixture, append_value};
+
+    /// The segments of a fixture that this process has open.
+    fn open_segments(fixture: &Fixture) -> usize {
+        let links = std::fs::read_dir("/proc/self/fd").unwrap();
+        let paths = links.filter_map(|link| std::fs::read_link(link.ok()?.path()).ok());
+        let is_segment = |path: &Path| path.extension().is_some_and(|it| it == "log");
+        paths.filter(|path| path.starts_with(fixture.dir.path()) && is_segment(path)).count()
+    }
+
+    #[test]
+    fn more_partitions_than_descriptors_are_served_and_idle_ones_hold_none() {
+        for durability in ["fsync", "pagecache"] {
+            let mut fixture = Fixture::with(&[("log.durability", durability)]);
+            fixture.topic("orders", 40, &[]);
+            assert_eq!(open_segments(&fixture), 0);
+            fixture.close();
+            fixture.descriptors = Descriptors { all: 16 };
+            fixture.open().unwrap();
+            assert_eq!(open_segments(&fixture), 0);
+            let all: Vec<_> = (0..40).map(|index| fixture.replicas().partition("orders", index).unwrap()).collect();
+            let dir = all[0].dir().clone();
+            for partition in all.iter().chain(&all) {
+                partition.make_room();
+                append_value(partition, Acks::Leader, b"value").unwrap();
+                assert!(dir.open_logs.count.load(super::Ordering::Relaxed) <= 6);
+            }
+            dir.sync_files(&all);
+            dir.close_idle_logs();
+            testkit::wait_until(|| open_segments(&fixture) == 0);
+            let reads = all.iter().map(|partition| {
+                let reader = partition.look(|replica| replica.log().reader());
+                reader.read(Offset(0), 1 << 20, Offset(2), storage::FirstBatch::Whole).unwrap()
+            });
+            let reads: Vec<_> = reads.collect();
+            assert!(reads.iter().all(|read| !read.records.is_empty() && read.upper_offset == Offset(2)));
+            assert_eq!(open_segments(&fixture), 0, "small reads are copied");
+        }
+    }
+
+    #[test]
+    fn a_log_stays_open_until_its_records_are_synced() {
+        let mut fixture = Fixture::with(&[("log.durability", "pagecache")]);
+        fixture.topic("orders", 1, &[]);
+        let orders = fixture.replicas().partition("orders", 0).unwrap();
+        append_value(&orders, Acks::Leader, b"value").unwrap();
+        orders.dir().close_idle_logs();
+        assert_eq!(open_segments(&fixture), 1);
+    }
+}
