@@ -5,7 +5,7 @@ use crate::ledger::{Ledger, RESULTS, commit};
 use crate::run::{cargo, output, root, run};
 use anyhow::{Context, Result, bail};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The campaigns that judge the built binary from outside, by foreign clients or by faults.
@@ -78,7 +78,13 @@ fn build_scenarios() -> Result<String> {
 pub(crate) fn bench(arguments: &[String]) -> Result<()> {
     let brings = |flag: &str| arguments.iter().any(|word| word.split('=').next() == Some(flag));
     let mut command = cargo("run --quiet --release --locked --package gracchus-conformance -- bench");
-    command.args(arguments);
+    let mut words = arguments.iter();
+    while let Some(word) = words.next() {
+        command.arg(word);
+        if let Some(previous) = (word == "--previous").then(|| words.next()).flatten() {
+            command.arg(previous_build(previous)?);
+        }
+    }
     let example = match arguments.first().map(String::as_str) {
         Some("client") => Some(("gracchus-client", "load")),
         Some("streams") => Some(("gracchus-streams", "bench")),
@@ -101,6 +107,27 @@ pub(crate) fn bench(arguments: &[String]) -> Result<()> {
         command.arg("--tools").arg(tools.join("release"));
     }
     run(&mut command)
+}
+
+/// The binary that `--previous` names: a file, or a commit, which is built once.
+fn previous_build(name: &str) -> Result<PathBuf> {
+    if Path::new(name).is_file() {
+        return Ok(name.into());
+    }
+    let git = |arguments: &[&str]| output(Command::new("git").args(arguments).current_dir(root()));
+    let commit = git(&["rev-parse", "--verify", &format!("{name}^{{commit}}")])
+        .with_context(|| format!("--previous {name} is neither a file nor a commit"))?;
+    let source = target_dir().join("previous").join(commit.trim());
+    let binary = source.join("target/release/gracchus");
+    if !binary.is_file() {
+        fs::create_dir_all(&source)?;
+        let archive = source.join("source.tar");
+        git(&["archive", "--output", &archive.to_string_lossy(), commit.trim()])?;
+        run(Command::new("tar").arg("-xf").arg(&archive).current_dir(&source))?;
+        let mut build = cargo("build --release --locked --package gracchus-cli --target-dir target");
+        run(build.current_dir(&source))?;
+    }
+    Ok(binary)
 }
 
 /// The curves of the dashboard, drawn by a Prometheus from a broker at work.

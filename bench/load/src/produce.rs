@@ -110,6 +110,9 @@ pub(crate) fn run(options: &Options) -> Result<Value> {
             Arc::new(Mutex::new(reports)),
         )?);
     }
+    if options.target.settings.iter().any(|(key, value)| key == "enable.idempotence" && value == "true") {
+        producers.iter().try_for_each(|producer| await_producer_id(options, producer))?;
+    }
     let (begin, cpu, window) = (now(), cpu_seconds(), window.as_deref());
     thread::scope(|scope| {
         let threads: Vec<_> = producers
@@ -153,6 +156,14 @@ pub(crate) fn run(options: &Options) -> Result<Value> {
         "ack ms": latencies.percentiles(),
         "cpu": cpu,
     }))
+}
+
+/// librdkafka asks for its producer id on a timer, which must not count. One extra record waits for it.
+fn await_producer_id(options: &Options, producer: &Producer<Reports>) -> Result<()> {
+    Source::new(options).send(producer, Stamp { sent: 0, sequence: 0 })?;
+    producer.flush(FLUSH_MS);
+    producer.deliveries().lock().delivered = 0;
+    Ok(())
 }
 
 /// The records of one producer, with the partition and key of each.

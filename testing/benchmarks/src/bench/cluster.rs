@@ -3,22 +3,13 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use harness::cluster::{Cluster, IDS};
-use harness::node::fresh_dir;
 
 use super::Bench;
 use super::ledger::Figures;
-use super::process::{Stray, children_cpu, tree_cpu};
+use super::process::{children_cpu, tree_cpu};
 use super::rows::{ALL_BATCH_16K, ALL_BATCH_64K, CLUSTER_PRODUCE};
 use super::session::{finish, load_command, start};
 use super::subject::Subject;
-
-/// Three replicas, of which two must be in the ISR.
-const SETTINGS: [&str; 3] = [
-    "default.replication.factor=3",
-    "min.insync.replicas=2",
-    "offsets.topic.replication.factor=3",
-];
 
 /// Batches of 64 KiB.
 pub(super) fn produce_64k(bench: &Bench, subject: Subject) -> Result<Figures> {
@@ -36,21 +27,8 @@ fn produce(bench: &Bench, subject: Subject, settings: &[&str]) -> Result<Figures
         let running = subject.start_ceiling(bench, 3)?;
         return measure(bench, subject, running.bootstrap(), &[running.pid()?], settings);
     }
-    let dir = fresh_dir(&bench.home.join(format!("{subject}-cluster")))?;
-    let ours = |durability| Cluster::start(&bench.binary, &dir, &[&[durability], &SETTINGS[..]].concat());
-    let cluster = match subject {
-        Subject::Kafka => Cluster::start_kafka(&bench.binary, &dir, &SETTINGS)?,
-        Subject::GracchusPagecache => ours("log.durability=pagecache")?,
-        _ => ours("log.durability=fsync")?,
-    };
-    let pids = cluster.pids()?;
-    // Apache Kafka's nodes are no child processes, so their CPU time must be read before the cluster is dropped.
-    let strays = IDS.iter().filter(|_| subject == Subject::Kafka);
-    let strays = strays.map(|id| Stray::started(&dir.join(format!("{id}.pid"))));
-    let strays: Vec<Stray> = strays.collect::<Result<_>>()?;
-    let figures = measure(bench, subject, &cluster.bootstrap(), &pids, settings);
-    strays.iter().for_each(Stray::ends);
-    figures
+    let running = subject.start_three(bench)?;
+    measure(bench, subject, running.bootstrap(), &running.pids()?, settings)
 }
 
 fn measure(

@@ -12,8 +12,19 @@ pub(super) use harness::peers::KAFKA;
 pub(super) enum Tool {
     /// ProducerPerformance, then ConsumerPerformance over what it wrote.
     Throughput(Throughput),
+    /// ProducerPerformance with the producer's defaults and 200 B values. The first third is its warm-up.
+    Defaults { records: u64 },
     /// EndToEndLatency: one record at a time, each waited for.
     EndToEnd { records: u64, size: u64 },
+}
+
+impl Tool {
+    pub(super) fn partitions(self) -> u32 {
+        match self {
+            Tool::Defaults { .. } => 4,
+            Tool::Throughput(_) | Tool::EndToEnd { .. } => 1,
+        }
+    }
 }
 
 /// What the two are asked for.
@@ -48,6 +59,15 @@ impl Throughput {
         );
         parse_consume(&tool(&words, self.consumer, bootstrap, topic)?)
     }
+}
+
+/// The steady state of a producer with its defaults, which the tool prints last.
+pub(super) fn produce_with_defaults(bootstrap: &str, topic: &str, records: u64) -> Result<Figures> {
+    let words = format!(
+        "kafka-producer-perf-test --num-records {records} --warmup-records {} --record-size 200 --throughput -1",
+        records / 3
+    );
+    parse_produce(&tool(&words, &[], bootstrap, topic)?)
 }
 
 /// Latencies of records sent and awaited one by one.

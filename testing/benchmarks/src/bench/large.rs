@@ -249,6 +249,33 @@ pub(super) fn start(bench: &Bench, subject: Subject) -> Result<Figures> {
     Ok(figures)
 }
 
+/// Starts of 100,000 partitions, five times the open file limit. Nearly all have records.
+pub(super) fn start_many(bench: &Bench, subject: Subject) -> Result<Figures> {
+    let dir = harness::node::fresh_dir(&bench.home.join(subject.to_string()))?;
+    let node = subject.prepare(bench, &dir, &[])?;
+    let limited = node.under(vec!["prlimit".into(), "--nofile=20000".into()]);
+    let mut session = Session::new(bench, Running::gracchus(subject, dir, limited)?);
+    let topics: Vec<String> = (0..10).map(|number| format!("many-{number}")).collect();
+    for topic in &topics {
+        session.create(topic, 10_000, &[])?;
+        session.load("produce --records 50000 --keys 50000", topic, 10_000, ALL_BATCH_64K)?;
+    }
+    let mut figures = named([("peak resident MB, producing", peak_resident_mb(session.running.pid()?))]);
+    for (name, restart) in [("clean", Running::restart as fn(&mut Running) -> _), ("unclean", Running::kill_and_restart)] {
+        let starts = (0..3).map(|_| Ok(restart(&mut session.running)?.as_secs_f64()));
+        let starts: Vec<f64> = starts.collect::<Result<_>>()?;
+        put(&mut figures, &format!("{name} s"), super::results::median(&starts).unwrap_or(f64::NAN));
+        put(&mut figures, &format!("peak resident MB, {name}"), peak_resident_mb(session.running.pid()?));
+    }
+    for topic in &topics {
+        session.load("consume --records 50000", topic, 10_000, &[])?;
+    }
+    let dir = session.running.dir.clone();
+    drop(session);
+    fs::remove_dir_all(dir)?;
+    Ok(figures)
+}
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::MetadataExt as _;

@@ -3,7 +3,7 @@
 use std::fs::{self, File};
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Child, Command};
 use std::thread;
 use std::time::Duration;
 
@@ -119,6 +119,40 @@ fn backlog(session: &Session<'_>, prepare: fn(&Path) -> Result<()>) -> Result<Fi
             ]))
         })
     })
+}
+
+/// So many consumers wait at the end of a topic, and each reads all records while they are produced.
+pub(super) fn tail(session: &Session<'_>, consumers: u64, records: u64) -> Result<Figures> {
+    let work = Produce { records, ..KIB };
+    session.on_topic(4, &[], |topic| {
+        let consume = |_| start(&mut session.command(&format!("consume --records {records}"), topic, 4, &[]));
+        let consuming: Vec<Child> = (0..consumers).map(consume).collect::<Result<_>>()?;
+        thread::sleep(STREAM_RUNS_AFTER);
+        let (rates, used) = session.metered(|| {
+            let produced = session.load(&work.words(), topic, 4, work.settings);
+            let rates = consuming.into_iter().map(|it| number(&finish(it)?, "/MB~1s"));
+            let rates: Vec<Result<f64>> = rates.collect();
+            produced.and(rates.into_iter().sum::<Result<f64>>())
+        })?;
+        Ok(consumed(rates, used.broker_cpu, consumers * records))
+    })
+}
+
+/// A backlog is read from the disk, and nothing else happens.
+pub(super) fn consume_cold(session: &Session<'_>) -> Result<Figures> {
+    let stock = Produce { records: 1_000_000, ..KIB };
+    session.on_topic(4, &[], |topic| {
+        session.load(&stock.words(), topic, 4, stock.settings)?;
+        forget_pages(&session.running.dir)?;
+        let words = format!("consume --records {}", stock.records);
+        let (report, used) = session.metered(|| session.load(&words, topic, 4, &[]))?;
+        Ok(consumed(number(&report, "/MB~1s")?, used.broker_cpu, stock.records))
+    })
+}
+
+fn consumed(rate: f64, broker_cpu: f64, records: u64) -> Figures {
+    let gigabytes = (records * KIB.size) as f64 / 1e9;
+    named([("consume MB/s", rate), ("consume broker CPU s per GB", broker_cpu / gigabytes)])
 }
 
 /// Writes every file of a folder to disk and out of the page cache.

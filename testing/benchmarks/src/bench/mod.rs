@@ -5,7 +5,10 @@
 //! anywhere and goes on where it stopped. Load and ceiling come from the workspace `bench/`.
 
 mod cluster;
+mod compare;
 mod coordinated;
+mod disk;
+mod failover;
 mod goals;
 mod java;
 mod large;
@@ -28,6 +31,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
+use clap::builder::ArgPredicate;
 use regex::Regex;
 
 use ledger::{Figures, Ledger, Sample};
@@ -51,12 +55,18 @@ pub struct Options {
     /// Only rows whose name matches.
     #[arg(long, default_value = ".", value_name = "REGEX")]
     only: Regex,
-    /// Which brokers, separated by commas: gracchus-durable, gracchus-pagecache, ceiling, ceiling-durable, kafka,
-    /// kafka-flush, tansu.
+    /// Measure the rows of docs/performance.md three times, and write that page to FILE.
+    #[arg(long, value_name = "FILE", num_args = 0..=1, default_missing_value = "docs/performance.md")]
+    #[arg(conflicts_with_all = ["publish", "report", "excerpt"])]
+    compare: Option<PathBuf>,
+    /// The binary of an earlier build, for the brokers previous-durable and previous-pagecache.
+    #[arg(long, value_name = "PATH")]
+    previous: Option<PathBuf>,
+    /// Which brokers, separated by commas.
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     brokers: Vec<Subject>,
     /// Samples of each row and broker.
-    #[arg(long, default_value_t = 5)]
+    #[arg(long, default_value_t = 5, default_value_if("compare", ArgPredicate::IsPresent, "3"))]
     repetitions: u32,
     /// The size of the logs in the rows `compaction` and `start-10000`.
     #[arg(long, default_value_t = 10.0)]
@@ -91,6 +101,7 @@ pub struct Options {
 /// What a run needs to start brokers and loads.
 struct Bench {
     binary: PathBuf,
+    previous: Option<PathBuf>,
     tools: PathBuf,
     home: PathBuf,
     /// How often a sample is taken at most when strangers disturb it.
@@ -112,6 +123,7 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     std::fs::create_dir_all(work)?;
     let bench = Bench {
         binary: binary.to_owned(),
+        previous: options.previous.clone(),
         tools: options.tools.clone(),
         home: work.canonicalize()?.join("bench"),
         attempts_max: if options.quick { 1 } else { ATTEMPTS_MAX },
@@ -124,6 +136,7 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         options.tools.join("ceiling"),
         options.tools.join("load"),
     ];
+    let binaries: Vec<PathBuf> = binaries.into_iter().chain(options.previous.clone()).collect();
     let mut ledger = Ledger::open(&options.ledger, &binaries, options.quick)?;
     if !options.publish {
         let finished = measure(&bench, options, &mut ledger)?;
@@ -134,6 +147,9 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
             let results = results::with_machine(&bench, &samples)?;
             std::fs::write(page, report::excerpt(&results, page, options.only.as_str()))?;
         }
+        if let Some(page) = options.compare.as_ref().filter(|_| finished) {
+            std::fs::write(page, compare::page(&results::with_machine(&bench, ledger.samples())?))?;
+        }
         return Ok(finished);
     }
     results::publish(&bench, ledger.samples(), &options.page)?;
@@ -143,11 +159,16 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
 /// All turns that are left; whether everything was measured.
 fn measure(bench: &Bench, options: &Options, ledger: &mut Ledger) -> Result<bool> {
     let begin = Instant::now();
-    let chosen = |subject: &Subject| options.brokers.is_empty() || options.brokers.contains(subject);
+    let chosen = |subject: &Subject| match &options.brokers[..] {
+        [] if subject.successor().is_some() && options.previous.is_none() => false,
+        [] => options.compare.is_none() || compare::BROKERS.contains(subject),
+        brokers => brokers.contains(subject),
+    };
     let subjects: Vec<Subject> = Subject::ALL.into_iter().filter(chosen).collect();
     let rows: Vec<&Row> = ROWS
         .iter()
         .filter(|row| options.only.is_match(row.name))
+        .filter(|row| options.compare.is_none() || compare::has_row(row.name))
         .collect();
     if rows.is_empty() {
         let names: Vec<&str> = ROWS.iter().map(|row| row.name).collect();
@@ -202,7 +223,6 @@ fn turn(
     rows: &[&Row],
     ledger: &mut Ledger,
 ) -> Result<bool> {
-    let (solo, shared): (Vec<&Row>, Vec<&Row>) = rows.iter().partition(|row| row.is_solo());
     let mut all_well = true;
     let mut note = |row: &Row, outcome: Result<(Figures, f64)>| -> Result<()> {
         let sample = Sample::new(row.name, subject, repetition, outcome);
@@ -210,8 +230,15 @@ fn turn(
         println!("{sample}");
         ledger.append(sample)
     };
-    if !shared.is_empty() {
-        let mut session = start_warm(bench, subject)?;
+    let on_three: Starter = |subject, bench| subject.start_three(bench);
+    let on_one: Starter = |subject, bench| subject.start(bench, coordinated::SETTINGS);
+    let shared = rows.iter().filter(|row| !matches!(row.work, Work::Solo(_)));
+    let (three, one): (Vec<&Row>, Vec<&Row>) = shared.partition(|row| matches!(row.work, Work::OnThree(_)));
+    for (shared, start) in [(one, on_one), (three, on_three)] {
+        if shared.is_empty() {
+            continue;
+        }
+        let mut session = start_warm(bench, subject, start)?;
         for row in shared {
             if let Some(reason) = subject.refuses(row) {
                 note(row, Err(anyhow::anyhow!("{reason}")))?;
@@ -220,12 +247,12 @@ fn turn(
             let outcome = quietly(bench, || session.measure(row));
             note(row, outcome)?;
             if !session.is_alive() {
-                session = start_warm(bench, subject)?;
+                session = start_warm(bench, subject, start)?;
             }
         }
         session.end()?;
     }
-    for row in solo {
+    for row in rows {
         let Work::Solo(work) = row.work else {
             continue;
         };
@@ -234,10 +261,10 @@ fn turn(
     Ok(all_well)
 }
 
-fn start_warm(bench: &Bench, subject: Subject) -> Result<Session<'_>> {
-    let running = subject
-        .start(bench, coordinated::SETTINGS)
-        .with_context(|| format!("starting {subject}"))?;
+type Starter = fn(Subject, &Bench) -> Result<subject::Running>;
+
+fn start_warm(bench: &Bench, subject: Subject, start: Starter) -> Result<Session<'_>> {
+    let running = start(subject, bench).with_context(|| format!("starting {subject}"))?;
     session::warm_up(bench, running, subject.warm_up_records())
 }
 

@@ -175,6 +175,8 @@ fn colour(subject: Subject) -> &'static str {
     match subject {
         Subject::GracchusDurable => "#c2410c",
         Subject::GracchusPagecache => "#f59e0b",
+        Subject::PreviousDurable => "#7c2d12",
+        Subject::PreviousPagecache => "#a16207",
         Subject::Ceiling => "#94a3b8",
         Subject::CeilingDurable => "#64748b",
         Subject::Kafka => "#2563eb",

@@ -51,18 +51,23 @@ pub(super) struct Spread {
 }
 
 impl Spread {
-    /// The spread of values, if there are any. The median of an even count is the mean of the two in the middle.
+    /// The spread of values, if there are any.
     fn of(values: Vec<f64>) -> Option<Spread> {
-        let mut sorted = values.clone();
-        sorted.sort_by(f64::total_cmp);
-        let (upper, lower) = (sorted.len() / 2, sorted.len().saturating_sub(1) / 2);
         Some(Spread {
-            median: f64::midpoint(*sorted.get(lower)?, *sorted.get(upper)?),
-            min: *sorted.first()?,
-            max: *sorted.last()?,
+            median: median(&values)?,
+            min: values.iter().copied().min_by(f64::total_cmp)?,
+            max: values.iter().copied().max_by(f64::total_cmp)?,
             values,
         })
     }
+}
+
+/// The median of an even count is the mean of the two in the middle.
+pub(super) fn median(values: &[f64]) -> Option<f64> {
+    let mut sorted = values.to_vec();
+    sorted.sort_by(f64::total_cmp);
+    let (upper, lower) = (sorted.len() / 2, sorted.len().saturating_sub(1) / 2);
+    Some(f64::midpoint(*sorted.get(lower)?, *sorted.get(upper)?))
 }
 
 impl Results {

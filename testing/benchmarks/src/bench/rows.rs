@@ -8,7 +8,7 @@ use super::java::{Throughput, Tool};
 use super::ledger::Figures;
 use super::session::Session;
 use super::subject::Subject;
-use super::{cluster, large, mixed, replicas, solo, tls};
+use super::{cluster, compare, disk, failover, large, mixed, replicas, solo, tls};
 
 /// A workload.
 pub(super) struct Row {
@@ -29,8 +29,20 @@ pub(super) enum Work {
     Coordinated(Coordinated),
     /// Something of several loads, on a broker that other rows use too.
     Mixed(fn(&Session<'_>) -> Result<Figures>),
+    /// The work of another row on three nodes, with three replicas and a third of the records.
+    OnThree(&'static str),
     /// Something that starts brokers of its own.
     Solo(fn(&Bench, Subject) -> Result<Figures>),
+}
+
+impl Work {
+    /// What is done, on however many nodes.
+    pub(super) fn on_each_node(self) -> Work {
+        match self {
+            Work::OnThree(name) => ROWS.iter().find(|row| row.name == name).map_or(self, |row| row.work),
+            work => work,
+        }
+    }
 }
 
 /// Producing by librdkafka, and reading it back.
@@ -128,6 +140,24 @@ const THOSE_WITH_FILES: &[Subject] = &[
 ];
 
 pub(super) const ROWS: &[Row] = &[
+    Row {
+        name: "java-defaults",
+        title: "Java's producer with its defaults: 200 B, idempotent, batches of 16 KiB, 4 partitions",
+        work: Work::Java(Tool::Defaults { records: 3_000_000 }),
+        who: OURS_AND_KAFKA,
+    },
+    Row {
+        name: "produce-idempotent",
+        title: "1 KiB, idempotent, batches of 64 KiB, 4 partitions",
+        work: Work::Produce(Produce { records: 600_000, size: 1024, settings: &["enable.idempotence=true", "linger.ms=5", "batch.size=65536"], ..PRODUCE }),
+        who: OURS_AND_KAFKA,
+    },
+    Row {
+        name: "produce-one-record",
+        title: "200 B, idempotent, one record per request, 4 partitions",
+        work: Work::Produce(Produce { records: 40_000, settings: &["enable.idempotence=true", "linger.ms=0", "batch.num.messages=1"], ..PRODUCE }),
+        who: OURS_AND_KAFKA,
+    },
     Row {
         name: "produce-200-acks1",
         title: "200 B, acks=1, batches of 64 KiB, 4 partitions; then read from the page cache",
@@ -245,6 +275,12 @@ pub(super) const ROWS: &[Row] = &[
         who: OURS,
     },
     Row {
+        name: "produce-6g",
+        title: "6 GB of 1 KiB, acks=all, batches of 256 KiB, 4 partitions",
+        work: Work::Produce(Produce { records: 6_000_000, size: 1024, settings: &["acks=all", "linger.ms=5", "batch.size=262144"], ..PRODUCE }),
+        who: OURS_AND_KAFKA,
+    },
+    Row {
         name: "latency-1000",
         title: "200 B at 1,000 records/s, acks=all, no linger, one partition; open loop",
         work: Work::Latency(Latency {
@@ -302,6 +338,24 @@ pub(super) const ROWS: &[Row] = &[
         title: "2 GB drained from disk while 100 MB/s are produced",
         work: Work::Mixed(mixed::cold_backlog),
         who: THOSE_WITH_FILES,
+    },
+    Row {
+        name: "tail-1",
+        title: "one consumer reads 1 KiB records while they are produced",
+        work: Work::Mixed(|session| mixed::tail(session, 1, 600_000)),
+        who: OURS_AND_KAFKA,
+    },
+    Row {
+        name: "tail-10",
+        title: "the same with ten consumers, each of which reads every record",
+        work: Work::Mixed(|session| mixed::tail(session, 10, 150_000)),
+        who: OURS_AND_KAFKA,
+    },
+    Row {
+        name: "consume-cold",
+        title: "one consumer reads 1 GB from disk",
+        work: Work::Mixed(mixed::consume_cold),
+        who: OURS_AND_KAFKA,
     },
     Row {
         name: "slow-consumers",
@@ -387,6 +441,26 @@ pub(super) const ROWS: &[Row] = &[
         work: Work::Solo(cluster::produce_16k),
         who: THOSE_WITH_FILES,
     },
+    on_three("three-java-defaults", "java-defaults"),
+    on_three("three-idempotent", "produce-idempotent"),
+    on_three("three-one-record", "produce-one-record"),
+    on_three("three-200-all", "produce-200-all"),
+    on_three("three-1k-all", "produce-1k-all"),
+    on_three("three-seed-16k", "produce-seed-16k"),
+    on_three("three-keyed-100", "produce-keyed-100"),
+    on_three("three-6g", "produce-6g"),
+    Row {
+        name: "failover",
+        title: "three nodes with default settings, 6 partitions, 600 records/s from an idempotent producer: the longest wait for an acknowledgement when a node is killed. Every third kill hits the active controller",
+        work: Work::Solo(failover::kills),
+        who: DURABLE_AND_KAFKA,
+    },
+    Row {
+        name: "disk",
+        title: "no broker: direct writes of 1 MiB and of 16 KiB to one file, each followed by fdatasync",
+        work: Work::Solo(disk::direct_writes),
+        who: &[Subject::GracchusDurable],
+    },
     Row {
         name: "tls",
         title: "over TLS: 800 MB in records of 8,000 B, acks=all, batches of 64 KiB, 4 partitions; then read from the page cache. By confluent-kafka for Python, after the same as warm-up, twice for Apache Kafka",
@@ -430,6 +504,12 @@ pub(super) const ROWS: &[Row] = &[
         who: &[Subject::GracchusDurable],
     },
     Row {
+        name: "start-100000",
+        title: "100,000 partitions with records under a limit of 20,000 open files, from exec to the first response: the median of three starts after a clean shutdown, and of three after kill -9",
+        work: Work::Solo(large::start_many),
+        who: &[Subject::GracchusDurable],
+    },
+    Row {
         name: "replicas-30000",
         title: "three nodes that are not warmed up, with 10,000 partitions of three replicas, all led by one node: until they are made and each has a record; memory and CPU of the three together while idle; until the others serve all after that node is told to stop, and after it is killed, counted from the earliest moment at which its session can end, which is up to 500 ms too much; from the start of all three until all is in sync",
         work: Work::Solo(replicas::many),
@@ -443,20 +523,29 @@ pub(super) const ROWS: &[Row] = &[
     },
 ];
 
+const fn on_three(name: &'static str, row: &'static str) -> Row {
+    Row {
+        name,
+        title: "the row of that name on three nodes, with three replicas and a third of the records",
+        work: Work::OnThree(row),
+        who: OURS,
+    }
+}
+
 impl Row {
     /// Whether a broker takes it.
     pub(super) fn concerns(&self, subject: Subject) -> bool {
-        self.who.contains(&subject)
-    }
-
-    pub(super) fn is_solo(&self) -> bool {
-        matches!(self.work, Work::Solo(_))
+        match subject.successor() {
+            // Other rows may need what an earlier build lacks.
+            Some(current) => self.who.contains(&current) && compare::has_row(self.name) && self.name != "disk",
+            None => self.who.contains(&subject),
+        }
     }
 
     /// What takes minutes or cannot vary is done once.
     pub(super) fn repetitions_max(&self) -> u32 {
         match self.name {
-            "retention" | "compaction" | "start-10000" | "replicas-30000" => 1,
+            "retention" | "compaction" | "start-10000" | "start-100000" | "replicas-30000" => 1,
             "idle" | "kill" | "memory" => 3,
             _ => u32::MAX,
         }
@@ -471,5 +560,10 @@ mod tests {
     fn no_two_rows_share_a_name() {
         let names: std::collections::HashSet<_> = ROWS.iter().map(|row| row.name).collect();
         assert_eq!(names.len(), ROWS.len());
+    }
+
+    #[test]
+    fn a_row_on_three_nodes_names_one_on_a_single_node() {
+        assert!(!ROWS.iter().any(|row| matches!(row.work.on_each_node(), Work::OnThree(_))));
     }
 }

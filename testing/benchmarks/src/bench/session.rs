@@ -57,15 +57,17 @@ impl Session<'_> {
 
     /// Takes a row on topics of its own.
     pub(super) fn measure(&self, row: &Row) -> Result<Figures> {
-        match row.work {
+        match row.work.on_each_node() {
             Work::Produce(work) => {
+                // Three nodes write each record three times, on the same machine.
+                let work = Produce { records: work.records / self.running.nodes(), ..work };
                 self.on_topic(work.partitions, work.topic, |topic| self.produce(&work, topic))
             }
             Work::Latency(work) => self.on_topic(1, &[], |topic| self.latency(&work, topic)),
-            Work::Java(tool) => self.on_topic(1, &[], |topic| self.java(tool, topic)),
+            Work::Java(tool) => self.on_topic(tool.partitions(), &[], |topic| self.java(tool, topic)),
             Work::Coordinated(load) => self.on_topic(load.partitions, &[], |topic| load.measure(self, topic)),
             Work::Mixed(work) => work(self),
-            Work::Solo(_) => bail!("{} starts brokers of its own", row.name),
+            Work::Solo(_) | Work::OnThree(_) => bail!("{} starts brokers of its own", row.name),
         }
     }
 
@@ -89,7 +91,7 @@ impl Session<'_> {
     }
 
     pub(super) fn create(&self, topic: &str, partitions: u32, settings: &[&str]) -> Result<()> {
-        self.load("topic", topic, partitions, settings)?;
+        self.load(&format!("topic --replication {}", self.running.nodes()), topic, partitions, settings)?;
         thread::sleep(Duration::from_millis(500));
         Ok(())
     }
@@ -113,19 +115,22 @@ impl Session<'_> {
 
     /// What the broker and the clients used while something was done.
     pub(super) fn metered<T>(&self, work: impl FnOnce() -> Result<T>) -> Result<(T, Used)> {
-        let pid = self.running.pid()?;
-        let (broker, client, wire) = (tree_cpu(pid)?, children_cpu()?, loopback_bytes()?);
+        let pids = self.running.pids()?;
+        let broker_cpu = || pids.iter().map(|pid| tree_cpu(*pid)).sum::<Result<f64>>();
+        let (broker, client, wire) = (broker_cpu()?, children_cpu()?, loopback_bytes()?);
         let value = work()?;
         let used = Used {
-            broker_cpu: tree_cpu(pid)? - broker,
+            broker_cpu: broker_cpu()? - broker,
             client_cpu: children_cpu()? - client,
             wire_bytes: loopback_bytes()? - wire,
         };
         Ok((value, used))
     }
 
+    /// That of the largest node.
     pub(super) fn resident_mb(&self) -> Result<f64> {
-        tree_resident_mb(self.running.pid()?)
+        let mut pids = self.running.pids()?.into_iter();
+        pids.try_fold(0.0, |most, pid| Ok(tree_resident_mb(pid)?.max(most)))
     }
 
     fn produce(&self, work: &Produce, topic: &str) -> Result<Figures> {
@@ -167,6 +172,13 @@ impl Session<'_> {
         let bootstrap = self.running.bootstrap();
         let work = match tool {
             Tool::Throughput(work) => work,
+            Tool::Defaults { records } => {
+                let records = records / self.running.nodes();
+                let (mut figures, used) = self.metered(|| java::produce_with_defaults(bootstrap, topic, records))?;
+                put(&mut figures, "broker CPU s per million", used.broker_cpu / records as f64 * MILLION);
+                put(&mut figures, "resident MB", self.resident_mb()?);
+                return Ok(figures);
+            }
             Tool::EndToEnd { records, size } => return java::end_to_end(bootstrap, topic, records, size),
         };
         let (mut figures, writing) = self.metered(|| work.produce(bootstrap, topic))?;
@@ -223,7 +235,7 @@ pub(super) fn load_command(
 /// Lets a fresh broker, and the memory under its files, get warm.
 pub(super) fn warm_up(bench: &Bench, running: Running, records: u64) -> Result<Session<'_>> {
     let session = Session::new(bench, running);
-    let mut left = records;
+    let mut left = records / session.running.nodes();
     while left > 0 {
         let words = format!("produce --records {}", left.min(WARM_UP_SLICE));
         session.on_topic(4, &[], |topic| session.load(&words, topic, 4, ALL_BATCH_64K))?;

@@ -9,6 +9,7 @@ use std::{fmt, fs};
 
 use anyhow::{Context as _, Result, bail, ensure};
 use clap::ValueEnum;
+use harness::cluster::{Cluster, IDS};
 use harness::node::{Node, fresh_dir, output_file};
 use harness::ports::{free_port, is_free};
 use harness::program::{Owned, Printed as _};
@@ -28,6 +29,13 @@ const START_MAX: Duration = Duration::from_secs(60);
 /// Deleted topics leave the disk before the next row.
 const SOON_DELETED: &str = "log.segment.delete.delay.ms=1000";
 
+/// Three replicas, of which two must be in the ISR.
+const REPLICATED: [&str; 3] = [
+    "default.replication.factor=3",
+    "min.insync.replicas=2",
+    "offsets.topic.replication.factor=3",
+];
+
 /// A broker that takes part.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ValueEnum, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -36,6 +44,10 @@ pub(super) enum Subject {
     GracchusDurable,
     /// Ours; leaves syncing to the kernel, as Apache Kafka does.
     GracchusPagecache,
+    /// The build given by --previous, with fsync.
+    PreviousDurable,
+    /// The same in page cache mode.
+    PreviousPagecache,
     /// The do-nothing broker, without syncing.
     Ceiling,
     /// The do-nothing broker with a sync before each acknowledgement.
@@ -49,9 +61,11 @@ pub(super) enum Subject {
 }
 
 impl Subject {
-    pub(super) const ALL: [Subject; 7] = [
+    pub(super) const ALL: [Subject; 9] = [
         Subject::GracchusDurable,
         Subject::GracchusPagecache,
+        Subject::PreviousDurable,
+        Subject::PreviousPagecache,
         Subject::Ceiling,
         Subject::CeilingDurable,
         Subject::Kafka,
@@ -59,14 +73,35 @@ impl Subject {
         Subject::Tansu,
     ];
 
+    /// For an earlier build, the same mode of the current one.
+    pub(super) fn successor(self) -> Option<Subject> {
+        match self {
+            Subject::PreviousDurable => Some(Subject::GracchusDurable),
+            Subject::PreviousPagecache => Some(Subject::GracchusPagecache),
+            _ => None,
+        }
+    }
+
+    /// The binary of a build of Gracchus, and the setting of its mode.
+    fn build(self, bench: &Bench) -> Result<(&Path, &'static str)> {
+        let binary = match self.successor() {
+            Some(_) => bench.previous.as_ref().context("give the earlier build with --previous")?,
+            None => &bench.binary,
+        };
+        match self.successor().unwrap_or(self) {
+            Subject::GracchusPagecache => Ok((binary, "log.durability=pagecache")),
+            _ => Ok((binary, "log.durability=fsync")),
+        }
+    }
+
     /// What it promises when it acknowledges acks=all.
     pub(super) fn promise(self) -> &'static str {
         match self {
-            Subject::GracchusDurable | Subject::CeilingDurable => {
+            Subject::GracchusDurable | Subject::PreviousDurable | Subject::CeilingDurable => {
                 "on stable storage; a power cut loses nothing"
             }
             Subject::KafkaFlush => "on stable storage",
-            Subject::GracchusPagecache | Subject::Ceiling | Subject::Kafka => {
+            Subject::GracchusPagecache | Subject::PreviousPagecache | Subject::Ceiling | Subject::Kafka => {
                 "in the page cache; a power cut loses what was not yet written back"
             }
             Subject::Tansu => "in the memory of the process; its end loses everything",
@@ -96,7 +131,7 @@ impl Subject {
     pub(super) fn start(self, bench: &Bench, settings: &[&str]) -> Result<Running> {
         let dir = fresh_dir(&bench.home.join(self.to_string()))?;
         match self {
-            Subject::GracchusDurable | Subject::GracchusPagecache => {
+            Subject::GracchusDurable | Subject::GracchusPagecache | Subject::PreviousDurable | Subject::PreviousPagecache => {
                 let node = self.prepare(bench, &dir, settings)?;
                 Running::gracchus(self, dir, node)
             }
@@ -116,6 +151,26 @@ impl Subject {
         }
     }
 
+    /// Starts three combined nodes of Gracchus or Apache Kafka.
+    pub(super) fn start_three(self, bench: &Bench) -> Result<Running> {
+        let dir = fresh_dir(&bench.home.join(format!("{self}-cluster")))?;
+        let settings = [&REPLICATED[..], &[SOON_DELETED]].concat();
+        let (cluster, strays) = if self == Subject::Kafka {
+            let cluster = Cluster::start_kafka(&bench.binary, &dir, &settings)?;
+            let strays = IDS.iter().map(|id| Stray::started(&dir.join(format!("{id}.pid"))));
+            (cluster, strays.collect::<Result<_>>()?)
+        } else {
+            let (binary, durability) = self.build(bench)?;
+            (Cluster::start(binary, &dir, &[&[durability], &settings[..]].concat())?, Vec::new())
+        };
+        Ok(Running {
+            subject: self,
+            dir,
+            bootstrap: cluster.bootstrap(),
+            process: Process::Cluster(Box::new(cluster), strays),
+        })
+    }
+
     /// Starts a ceiling that keeps so many copies of each record.
     pub(super) fn start_ceiling(self, bench: &Bench, copies: u32) -> Result<Running> {
         let dir = fresh_dir(&bench.home.join(self.to_string()))?;
@@ -133,12 +188,9 @@ impl Subject {
 
     /// A formatted node of ours that does not run yet.
     pub(super) fn prepare(self, bench: &Bench, dir: &Path, settings: &[&str]) -> Result<Node> {
-        let durability = match self {
-            Subject::GracchusPagecache => "log.durability=pagecache",
-            _ => "log.durability=fsync",
-        };
+        let (binary, durability) = self.build(bench)?;
         let all = [&[durability, SOON_DELETED], settings].concat();
-        let node = Node::new(&bench.binary, dir, &dir.join("data"), &all)?;
+        let node = Node::new(binary, dir, &dir.join("data"), &all)?;
         node.format()?;
         Ok(node)
     }
@@ -166,6 +218,8 @@ enum Process {
     Gracchus(Node),
     Kafka(Stray),
     Child(Owned),
+    /// Apache Kafka's nodes are no child processes, so their CPU time must be read before they end.
+    Cluster(Box<Cluster>, Vec<Stray>),
 }
 
 impl Running {
@@ -242,14 +296,41 @@ impl Running {
             Process::Gracchus(node) => node.pid().context("the node runs"),
             Process::Kafka(stray) => Ok(stray.pid()),
             Process::Child(child) => Ok(child.0.id()),
+            Process::Cluster(..) => bail!("a cluster has several processes"),
+        }
+    }
+
+    /// The process of each node.
+    pub(super) fn pids(&self) -> Result<Vec<u32>> {
+        match &self.process {
+            Process::Cluster(cluster, _) => cluster.pids(),
+            _ => Ok(vec![self.pid()?]),
+        }
+    }
+
+    /// The number of nodes, which is also the replication factor of every topic.
+    pub(super) fn nodes(&self) -> u64 {
+        match &self.process {
+            Process::Cluster(..) => 3,
+            _ => 1,
+        }
+    }
+
+    /// Its nodes, if it has several.
+    pub(super) fn cluster(&mut self) -> Result<&mut Cluster> {
+        match &mut self.process {
+            Process::Cluster(cluster, _) => Ok(cluster),
+            _ => bail!("{} is a single node", self.subject),
         }
     }
 
     /// Whether it still runs.
     pub(super) fn is_alive(&mut self) -> bool {
+        let exists = |pid: u32| Path::new(&format!("/proc/{pid}")).exists();
         match &mut self.process {
             Process::Gracchus(node) => node.is_running(),
-            Process::Kafka(stray) => Path::new(&format!("/proc/{}", stray.pid())).exists(),
+            Process::Kafka(stray) => exists(stray.pid()),
+            Process::Cluster(cluster, _) => cluster.pids().is_ok_and(|pids| pids.into_iter().all(exists)),
             Process::Child(child) => matches!(child.0.try_wait(), Ok(None)),
         }
     }
@@ -291,6 +372,7 @@ impl Running {
                 *stray = Stray::started(&self.dir.join("1.pid"))?;
                 Ok(elapsed)
             }
+            Process::Cluster(..) => bail!("the nodes of a cluster restart one by one"),
             Process::Child(_) => bail!("{} keeps nothing that it could start again on", self.subject),
         }
     }
@@ -304,6 +386,10 @@ impl Running {
                 let word = if ending == Ending::Clean { "stop" } else { "kill" };
                 let mut script = Command::new(KAFKA);
                 script.arg(word).arg(&self.dir).arg("1").printed().map(drop)
+            }
+            (Process::Cluster(cluster, strays), _) => {
+                strays.iter().for_each(Stray::ends);
+                IDS.into_iter().try_for_each(|id| cluster.kill(id))
             }
             // They have nothing to bring into safety.
             (Process::Child(child), _) => child.kill(),

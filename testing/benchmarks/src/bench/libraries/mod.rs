@@ -105,6 +105,7 @@ pub(super) fn run(binary: &Path, work: &Path, library: &Library) -> Result<bool>
     };
     std::fs::create_dir_all(work.join("bench"))?;
     let bench = Bench {
+        previous: None,
         binary: binary.to_owned(),
         tools: choice.tools.clone(),
         home: work.canonicalize()?.join("bench"),
