@@ -10,8 +10,8 @@ mod error;
 use std::collections::VecDeque;
 
 use controller::{
-    BrokerSessions, Context, Decision, Settings, balance_leaders, elect_unclean_leaders,
-    fence_dead_broker, fence_expired_brokers, remove_expired_tokens, unclean_elections,
+    BrokerSessions, Context, Decision, Settings, balance_leaders, elect_unclean_leaders, fence_dead_broker,
+    fence_expired_brokers, remove_expired_tokens, unclean_elections,
 };
 use metadata::{Delta, Image, Replay};
 use model::{BrokerEpoch, BrokerId, LeaderEpoch, Offset};
@@ -166,14 +166,22 @@ impl QuorumController {
     }
 
     /// The process that registered a broker with this epoch is dead. The active controller fences it; others ignore this.
-    pub fn broker_died(&mut self, now_ms: i64, id: BrokerId, epoch: BrokerEpoch) -> Result<Vec<Happening>, Broken> {
+    pub fn broker_died(
+        &mut self,
+        now_ms: i64,
+        id: BrokerId,
+        epoch: BrokerEpoch,
+    ) -> Result<Vec<Happening>, Broken> {
         self.fence_dead(now_ms, id, epoch)?;
         self.flush(now_ms)
     }
 
     fn fence_dead(&mut self, now_ms: i64, id: BrokerId, epoch: BrokerEpoch) -> Result<(), Broken> {
-        let fenced = self.decide_alone(now_ms, |turn| fence_dead_broker(&turn.context, turn.sessions, id, epoch))?;
-        self.happenings.extend((fenced == Some(true)).then_some(Happening::Died(id)));
+        let fenced = self.decide_alone(now_ms, |turn| {
+            fence_dead_broker(&turn.context, turn.sessions, id, epoch)
+        })?;
+        self.happenings
+            .extend((fenced == Some(true)).then_some(Happening::Died(id)));
         Ok(())
     }
 

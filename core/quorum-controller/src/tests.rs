@@ -82,22 +82,22 @@ fn wish(alone: &mut QuorumController, id: i32, wish: BrokerWish) {
 
 /// Registers a broker and unfences it.
 fn serve(alone: &mut QuorumController, id: i32) {
-        let broker = BrokerRegistration {
-            id: BrokerId(id),
-            incarnation_id: Uuid([7; 16]),
-            endpoints: Vec::new(),
-            features: supported_features(),
-            rack: None,
-            log_dirs: vec![Uuid([8 + id as u8; 16])],
-            kept: KeptLogs::default(),
-            amends: None,
-        };
-        let joined = alone.decide(0, |turn| {
-            register_broker(&turn.context, turn.sessions, 0, &broker)
-        });
-        joined.unwrap().reply.unwrap();
-        wish(alone, id, BrokerWish::Serve);
-    }
+    let broker = BrokerRegistration {
+        id: BrokerId(id),
+        incarnation_id: Uuid([7; 16]),
+        endpoints: Vec::new(),
+        features: supported_features(),
+        rack: None,
+        log_dirs: vec![Uuid([8 + id as u8; 16])],
+        kept: KeptLogs::default(),
+        amends: None,
+    };
+    let joined = alone.decide(0, |turn| {
+        register_broker(&turn.context, turn.sessions, 0, &broker)
+    });
+    joined.unwrap().reply.unwrap();
+    wish(alone, id, BrokerWish::Serve);
+}
 
 /// A controller with two brokers, and a partition that both have.
 fn with_a_partition() -> QuorumController {
@@ -268,10 +268,18 @@ fn is_fenced(node: &QuorumController, id: i32) -> bool {
 fn a_dead_broker_is_fenced_at_once_unless_it_has_registered_again() {
     let mut alone = with_a_partition();
     alone.flush(0).unwrap();
-    let (id, epoch) = (BrokerId(1), alone.image().cluster.broker(BrokerId(1)).unwrap().epoch);
+    let (id, epoch) = (
+        BrokerId(1),
+        alone.image().cluster.broker(BrokerId(1)).unwrap().epoch,
+    );
     alone.broker_died(0, id, BrokerEpoch(epoch.0 - 1)).unwrap();
     assert!(!is_fenced(&alone, 1));
-    assert!(alone.broker_died(0, id, epoch).unwrap().contains(&Happening::Died(id)));
+    assert!(
+        alone
+            .broker_died(0, id, epoch)
+            .unwrap()
+            .contains(&Happening::Died(id))
+    );
     let (.., partition) = alone.image().topics.partitions().next().unwrap();
     assert!(is_fenced(&alone, 1) && partition.leader == Some(BrokerId(2)));
     assert_eq!(alone.broker_died(0, id, epoch).unwrap(), []);
@@ -290,7 +298,10 @@ fn a_new_controller_fences_the_broker_of_its_dead_predecessor_and_no_other() {
     for happening in nodes[first].step(4_800, Input::Tick).unwrap() {
         if let Happening::Reply(Ticket(ticket), response) = happening {
             let follower = &mut nodes[ticket as usize % 10];
-            for sent in follower.step(4_800, Input::Response(Flight(ticket / 10), response)).unwrap() {
+            for sent in follower
+                .step(4_800, Input::Response(Flight(ticket / 10), response))
+                .unwrap()
+            {
                 if let Happening::Send(flight, ..) = sent {
                     follower.step(4_800, Input::Failed(flight)).unwrap();
                 }

@@ -5,7 +5,10 @@ use model::{BrokerId, LeaderEpoch, Offset};
 use wire::records::batches;
 
 use super::ensemble::RESTORED;
-use super::{Body, ENSEMBLE, Fetch, Flight, LogPoint, Node, Output, Raft, Refusal, Request, Response, Role, Scene, VoterNode};
+use super::{
+    Body, ENSEMBLE, Fetch, Flight, LogPoint, Node, Output, Raft, Refusal, Request, Response, Role, Scene,
+    VoterNode,
+};
 
 /// What a follower remembers of its leader.
 #[derive(Clone, Debug)]
@@ -91,7 +94,8 @@ impl Raft {
     pub(super) fn connection_refused(&mut self, scene: &mut Scene<'_>, flight: Flight) {
         let to = self.sent.get(&flight).map(|sent| sent.to);
         self.failed(scene, flight);
-        let (Role::Follower(following), Some(leader)) = (&self.role, self.leader.as_ref().map(|it| it.id)) else {
+        let (Role::Follower(following), Some(leader)) = (&self.role, self.leader.as_ref().map(|it| it.id))
+        else {
             return;
         };
         if to != Some(leader) || self.is_of_ensemble() {

@@ -615,7 +615,8 @@ impl Raft {
         }
         // A leader that has fallen silent is followed again when it speaks itself. Others may not have noticed yet, and
         // voters that believe one another would never elect anybody.
-        let asks_voters = !self.may_stand() && !self.is_of_ensemble() && self.refused_in != Some(standing.epoch);
+        let asks_voters =
+            !self.may_stand() && !self.is_of_ensemble() && self.refused_in != Some(standing.epoch);
         let is_news = self.remembered.leader.is_none() || leader.id == from || asks_voters;
         if is_news {
             self.follow(scene, standing.epoch, leader);

@@ -13,9 +13,9 @@ use std::sync::{Arc, Weak};
 
 use model::Offset;
 
-use super::{Log, WriteState};
 use super::aside::{Aside, ProducersTaken, WrittenChange, supersede};
 use super::resume::{PointTaken, ResumePoints};
+use super::{Log, WriteState};
 use crate::disk::{Disk, DiskFile};
 use crate::journal::{Piece, Place, Reach, Tail};
 

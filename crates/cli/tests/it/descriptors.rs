@@ -34,12 +34,13 @@ fn is_answered(mut socket: &TcpStream, patience: Duration) -> bool {
     true
 }
 
-/// Whether the first segment of a partition holds anything.
-fn has_a_record(folder: &Path) -> bool {
+/// The bytes in the first segments of all partitions.
+fn size_of_logs(folder: &Path) -> u64 {
     let partitions = std::fs::read_dir(folder.join("data")).unwrap().flatten();
     let logs = partitions.map(|entry| entry.path().join("00000000000000000000.log"));
     logs.filter(|log| !log.to_string_lossy().contains("__"))
-        .any(|log| std::fs::metadata(log).is_ok_and(|log| log.len() > 0))
+        .map(|log| std::fs::metadata(log).map_or(0, |log| log.len()))
+        .sum()
 }
 
 #[test]
@@ -52,11 +53,17 @@ fn a_broker_without_descriptors_serves_whom_it_has_and_goes_on_when_there_are_so
     dev.run(&["topic", "create", "t", "-p", &PARTITIONS.to_string()])
         .ok();
 
+    // An idle log has no open file.
+    for partition in 0..8 {
+        dev.run(&["produce", "u", "-v", "x", "-p", &partition.to_string()])
+            .ok();
+    }
+    let size_before = size_of_logs(dev.folder.path());
     let mut producer = begin(&["produce", "u", "-K", ":", "-b", &dev.server]);
     let mut records = producer.stdin.take().unwrap();
     records.write_all(b"first:x\n").unwrap();
     records.flush().unwrap();
-    while !has_a_record(dev.folder.path()) {
+    while size_of_logs(dev.folder.path()) == size_before {
         std::thread::sleep(Duration::from_millis(10));
     }
     dev.leave_descriptors(5);
@@ -84,7 +91,7 @@ fn a_broker_without_descriptors_serves_whom_it_has_and_goes_on_when_there_are_so
     assert!(is_answered(&waiting[13], PATIENCE), "who waited is taken");
     drop(waiting);
     assert_eq!(dev.run(&["consume", "t", "-e", "-f"]).ok(), "");
-    assert_eq!(dev.run(&["consume", "u", "-e", "-f"]).ok().lines().count(), 101);
+    assert_eq!(dev.run(&["consume", "u", "-e", "-f"]).ok().lines().count(), 109);
     let last = (PARTITIONS - 1).to_string();
     dev.run(&["produce", "t", "-v", "x", "-p", &last]).ok();
     assert_eq!(dev.run(&["consume", "t", "-e", "-f"]).ok(), "x\n");

@@ -130,9 +130,9 @@ fn a_broker_is_killed(site: &Site, second: Node) -> Node {
     .ok();
     site.run("produce t -p 0").ok();
     drop(second);
-    let fields = json!({"level": "WARN", "event": "broker_session_expired", "broker": 2});
-    let text = "fencing broker 2: no heartbeat for 9000 ms (broker.session.timeout.ms)";
-    let expired_at = site.logs(&[1], &fields, text);
+    let fields = json!({"level": "WARN", "event": "broker_died", "broker": 2});
+    let text = "fencing broker 2: it closed its connections and refuses new ones (fast.failover.enable)";
+    let fenced_at = site.logs(&[1], &fields, text);
     for id in [1, 3] {
         let text = "60 partitions changed: 60 leader changes, 60 under-replicated, 0 offline";
         let moved_at = site.logs(
@@ -140,7 +140,7 @@ fn a_broker_is_killed(site: &Site, second: Node) -> Node {
             &json!({"event": "partitions_changed", "leaders": 60}),
             text,
         );
-        assert!(expired_at <= moved_at);
+        assert!(fenced_at <= moved_at);
         let fields = json!({"event": "partition_changed", "topic": "t", "old_leader": 2});
         let lines = site.lines(
             &[id],

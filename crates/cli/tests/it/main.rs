@@ -11,6 +11,7 @@ mod cluster;
 mod descriptors;
 mod environment;
 mod exit_codes;
+mod failover;
 mod filters;
 mod full_disk;
 mod gracchus;

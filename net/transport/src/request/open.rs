@@ -82,7 +82,9 @@ impl OpenOptions {
     /// Connects to `host:port` and closes the connection, without sending anything.
     pub async fn probe(&self, address: &str) -> Result<(), RequestError> {
         let connected = self.connect(address).await;
-        connected.map(drop).map_err(|reason| RequestError::disconnected(&address.into(), reason))
+        connected
+            .map(drop)
+            .map_err(|reason| RequestError::disconnected(&address.into(), reason))
     }
 
     /// The handshake of TLS with `host:port`, if there is to be one.
@@ -134,7 +136,10 @@ impl OpenOptions {
         }
         // The peer may live at an address that timed out. One that has no route, as IPv6 often does, says nothing.
         let telling = [TIMED_OUT.to_owned(), connection_refused()];
-        let reason = telling.into_iter().find(|it| reasons.contains(it)).or(reasons.pop());
+        let reason = telling
+            .into_iter()
+            .find(|it| reasons.contains(it))
+            .or(reasons.pop());
         Err(reason.unwrap_or_else(|| "the host name resolves to no address".to_owned()))
     }
 

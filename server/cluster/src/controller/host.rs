@@ -383,7 +383,9 @@ impl Running {
             Task::Answered(flight, None) => self.step(Input::Failed(flight))?,
             Task::Told(input) => self.step(input)?,
             Task::Died(id, epoch) => {
-                let fenced = measured::call(&mut self.node, &self.metrics, |node| node.broker_died(quorum_ms(), id, epoch));
+                let fenced = measured::call(&mut self.node, &self.metrics, |node| {
+                    node.broker_died(quorum_ms(), id, epoch)
+                });
                 self.carry_out(fenced)?;
             }
             Task::Change(change, ack, asker) => self.change_voters(&change, ack, asker)?,

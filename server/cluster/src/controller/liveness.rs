@@ -56,7 +56,10 @@ impl Liveness {
 
     /// A heartbeat has arrived on this connection.
     pub fn heartbeat(self: &Arc<Self>, connection: &ConnectionInfo, id: BrokerId, epoch: BrokerEpoch) {
-        if !self.config.sessions.fast_failover || connection.proof == Proof::ThisNode || !self.controller.is_active() {
+        if !self.config.sessions.fast_failover
+            || connection.proof == Proof::ThisNode
+            || !self.controller.is_active()
+        {
             return;
         }
         connection.at_end.get_or_init(|| {
@@ -72,27 +75,42 @@ impl Liveness {
             return;
         };
         if self.begins_search(broker) {
-            self.peers.run(self.clone().search(id, epoch, self.addresses(broker)));
+            self.peers
+                .run(self.clone().search(id, epoch, self.addresses(broker)));
         }
     }
 
     fn begins_search(&self, broker: &Broker) -> bool {
         let mut brokers = self.brokers.lock();
         if brokers.get(&broker.id).is_none_or(|it| it.epoch != broker.epoch) {
-            let reach = Reach { epoch: broker.epoch, searches: 0, address: None };
+            let reach = Reach {
+                epoch: broker.epoch,
+                searches: 0,
+                address: None,
+            };
             brokers.insert(broker.id, reach);
         }
         let is_due = |it: &&mut Reach| {
             it.address.is_none() && it.searches < SEARCHES_MAX && (it.searches == 0 || !broker.fenced)
         };
-        brokers.get_mut(&broker.id).filter(is_due).map(|it| it.searches += 1).is_some()
+        brokers
+            .get_mut(&broker.id)
+            .filter(is_due)
+            .map(|it| it.searches += 1)
+            .is_some()
     }
 
     /// The inter-broker listener, or all listeners where this controller is not configured with its name.
     fn addresses(&self, broker: &Broker) -> Vec<String> {
         let named = broker.endpoint(&self.config.inter_broker_listener);
-        let endpoints = broker.endpoints.iter().filter(|it| named.is_none_or(|named| named.name == it.name));
-        let address = |it: &metadata::image::Endpoint| Address { host: it.host.to_string(), port: it.port };
+        let endpoints = broker
+            .endpoints
+            .iter()
+            .filter(|it| named.is_none_or(|named| named.name == it.name));
+        let address = |it: &metadata::image::Endpoint| Address {
+            host: it.host.to_string(),
+            port: it.port,
+        };
         endpoints.map(|it| address(it).to_string()).collect()
     }
 
@@ -115,7 +133,11 @@ impl Liveness {
             let Some(address) = self.address_to_check(id, epoch) else {
                 return;
             };
-            if probe_options().probe(&address).await.is_err_and(|it| it.is_connection_refused()) {
+            if probe_options()
+                .probe(&address)
+                .await
+                .is_err_and(|it| it.is_connection_refused())
+            {
                 // If the broker lives after all, the address must prove itself again.
                 self.brokers.lock().remove(&id);
                 return self.controller.broker_died(id, epoch);
@@ -124,9 +146,18 @@ impl Liveness {
     }
 
     fn address_to_check(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<String> {
-        let address = self.brokers.lock().get(&id).filter(|it| it.epoch == epoch)?.address.clone()?;
+        let address = self
+            .brokers
+            .lock()
+            .get(&id)
+            .filter(|it| it.epoch == epoch)?
+            .address
+            .clone()?;
         let image = self.metadata.image();
-        let broker = image.cluster.broker(id).filter(|it| it.epoch == epoch && !it.fenced)?;
+        let broker = image
+            .cluster
+            .broker(id)
+            .filter(|it| it.epoch == epoch && !it.fenced)?;
         // A listener can be removed from a running broker.
         (self.controller.is_active() && self.addresses(broker).contains(&address)).then_some(address)
     }

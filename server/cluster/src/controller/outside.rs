@@ -109,7 +109,9 @@ impl Outside {
             if let Some(size) = size {
                 size.observe(sent.elapsed(), timeout);
             }
-            if reports_refusals && matches!(&answer, Err(PeerError::Request(it)) if it.is_connection_refused()) {
+            if reports_refusals
+                && matches!(&answer, Err(PeerError::Request(it)) if it.is_connection_refused())
+            {
                 return controller.tell(Input::ConnectionRefused(flight));
             }
             let response = answer.ok().and_then(|(_, response)| read(response));

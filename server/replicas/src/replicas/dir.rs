@@ -143,7 +143,13 @@ impl HostedDir {
     /// Another directory of the same broker, opened while that runs. It does not count yet.
     pub(super) fn beside(&self, opened: &OpenedDir) -> Arc<HostedDir> {
         let (log_dir, health) = (opened.log_dir.clone(), self.health.clone());
-        HostedDir::new(log_dir, opened.directory_id, Holds::PartitionsOnly, health, self.open_logs.limit())
+        HostedDir::new(
+            log_dir,
+            opened.directory_id,
+            Holds::PartitionsOnly,
+            health,
+            self.open_logs.limit(),
+        )
     }
 
     /// From now on it is one of those without which the node halts.

@@ -77,14 +77,22 @@ pub(super) fn topic_config(image: &Image, node: &NodeConfig, topic: &str) -> Arc
 pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
     let health = DirHealth::new(open.dirs.len(), open.halt.clone());
     let (mut dirs, mut repairs, mut all) = (Vec::new(), Vec::new(), Vec::new());
-    let for_logs = open.descriptors.for_open_logs(open.config.network.max_connections);
+    let for_logs = open
+        .descriptors
+        .for_open_logs(open.config.network.max_connections);
     let open_logs_max = for_logs / open.config.log_dirs.len().max(1);
     for opened in &open.dirs {
         let holds = match opened.log_dir.path() == open.config.metadata_log_dir {
             true => Holds::MetadataLog,
             false => Holds::PartitionsOnly,
         };
-        let dir = HostedDir::new(opened.log_dir.clone(), opened.directory_id, holds, health.clone(), open_logs_max);
+        let dir = HostedDir::new(
+            opened.log_dir.clone(),
+            opened.directory_id,
+            holds,
+            health.clone(),
+            open_logs_max,
+        );
         let is_needed = holds == Holds::MetadataLog || open.dirs.len() == 1;
         let elsewhere = superseded(open, opened, BTreeSet::new(), &[]);
         match elsewhere.and_then(|it| load_dir(open, &dir, opened.last_shutdown, &it)) {

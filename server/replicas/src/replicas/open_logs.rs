@@ -70,7 +70,11 @@ impl HostedDir {
         let _closing = self.open_logs.closing.lock();
         self.open_logs.close_oldest(usize::MAX, |_| {});
         // Truncations, rolls and moves open files too.
-        for partition in self.members().iter().filter(|it| !it.is_open.load(Ordering::Acquire)) {
+        for partition in self
+            .members()
+            .iter()
+            .filter(|it| !it.is_open.load(Ordering::Acquire))
+        {
             partition.with(|replica, _| replica.close_file());
         }
     }
@@ -132,7 +136,9 @@ mod tests {
         let links = std::fs::read_dir("/proc/self/fd").unwrap();
         let paths = links.filter_map(|link| std::fs::read_link(link.ok()?.path()).ok());
         let is_segment = |path: &Path| path.extension().is_some_and(|it| it == "log");
-        paths.filter(|path| path.starts_with(fixture.dir.path()) && is_segment(path)).count()
+        paths
+            .filter(|path| path.starts_with(fixture.dir.path()) && is_segment(path))
+            .count()
     }
 
     #[test]
@@ -145,7 +151,9 @@ mod tests {
             fixture.descriptors = Descriptors { all: 16 };
             fixture.open().unwrap();
             assert_eq!(open_segments(&fixture), 0);
-            let all: Vec<_> = (0..40).map(|index| fixture.replicas().partition("orders", index).unwrap()).collect();
+            let all: Vec<_> = (0..40)
+                .map(|index| fixture.replicas().partition("orders", index).unwrap())
+                .collect();
             let dir = all[0].dir().clone();
             for partition in all.iter().chain(&all) {
                 partition.make_room();
@@ -157,10 +165,16 @@ mod tests {
             testkit::wait_until(|| open_segments(&fixture) == 0);
             let reads = all.iter().map(|partition| {
                 let reader = partition.look(|replica| replica.log().reader());
-                reader.read(Offset(0), 1 << 20, Offset(2), storage::FirstBatch::Whole).unwrap()
+                reader
+                    .read(Offset(0), 1 << 20, Offset(2), storage::FirstBatch::Whole)
+                    .unwrap()
             });
             let reads: Vec<_> = reads.collect();
-            assert!(reads.iter().all(|read| !read.records.is_empty() && read.upper_offset == Offset(2)));
+            assert!(
+                reads
+                    .iter()
+                    .all(|read| !read.records.is_empty() && read.upper_offset == Offset(2))
+            );
             assert_eq!(open_segments(&fixture), 0, "small reads are copied");
         }
     }

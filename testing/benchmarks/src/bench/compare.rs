@@ -6,7 +6,9 @@ use super::report::short;
 use super::results::Results;
 use super::subject::Subject;
 
-use Subject::{GracchusDurable as Durable, GracchusPagecache as PageCache, Kafka, PreviousDurable as Previous};
+use Subject::{
+    GracchusDurable as Durable, GracchusPagecache as PageCache, Kafka, PreviousDurable as Previous,
+};
 
 pub(super) const BROKERS: [Subject; 4] = [Durable, PageCache, Previous, Kafka];
 
@@ -14,13 +16,33 @@ const TEXT: &str = include_str!("compare.md");
 
 /// A produce workload: its row on one node, its row on three, and its name on the page. Default producers come first.
 const PRODUCERS: [(&str, &str, &str); 8] = [
-    ("java-defaults", "three-java-defaults", "Java's producer with its defaults, 200 B"),
-    ("produce-idempotent", "three-idempotent", "librdkafka with idempotence, 1 KiB"),
-    ("produce-one-record", "three-one-record", "The same with one record of 200 B per request"),
+    (
+        "java-defaults",
+        "three-java-defaults",
+        "Java's producer with its defaults, 200 B",
+    ),
+    (
+        "produce-idempotent",
+        "three-idempotent",
+        "librdkafka with idempotence, 1 KiB",
+    ),
+    (
+        "produce-one-record",
+        "three-one-record",
+        "The same with one record of 200 B per request",
+    ),
     ("produce-200-all", "three-200-all", "Pipelined, 200 B"),
     ("produce-1k-all", "three-1k-all", "Pipelined, 1 KiB"),
-    ("produce-seed-16k", "three-seed-16k", "Pipelined, 200 B, one partition, 16 KiB batches"),
-    ("produce-keyed-100", "three-keyed-100", "Pipelined, 200 B by key, 100 partitions"),
+    (
+        "produce-seed-16k",
+        "three-seed-16k",
+        "Pipelined, 200 B, one partition, 16 KiB batches",
+    ),
+    (
+        "produce-keyed-100",
+        "three-keyed-100",
+        "Pipelined, 200 B by key, 100 partitions",
+    ),
     ("produce-6g", "three-6g", "Pipelined, 1 KiB, 6 GB written"),
 ];
 const CONSUMERS: [(&str, &str); 3] = [
@@ -37,7 +59,9 @@ type Line<'a> = (&'a str, &'a str, &'a str);
 
 /// Whether the page has a row.
 pub(super) fn has_row(name: &str) -> bool {
-    PRODUCERS.iter().any(|(one, three, _)| [*one, *three].contains(&name))
+    PRODUCERS
+        .iter()
+        .any(|(one, three, _)| [*one, *three].contains(&name))
         || CONSUMERS.iter().any(|(row, _)| *row == name)
         || [LATENCY, FAILOVER, DISK].contains(&name)
 }
@@ -55,24 +79,47 @@ pub(super) fn page(results: &Results) -> String {
     ];
     let pauses = [
         ("Median", FAILOVER, "pause s"),
-        ("Median when the node was the active controller", FAILOVER, "pause s, active controller"),
+        (
+            "Median when the node was the active controller",
+            FAILOVER,
+            "pause s, active controller",
+        ),
         ("Longest", FAILOVER, "longest pause s"),
         ("Kills per repetition", FAILOVER, "kills"),
     ];
-    let memory = [("One node", "produce-6g", "resident MB"), ("The largest of three nodes", "three-6g", "resident MB")];
+    let memory = [
+        ("One node", "produce-6g", "resident MB"),
+        ("The largest of three nodes", "three-6g", "resident MB"),
+    ];
     let tables = [
         ("{one}", "MB/s", one("MB/s")),
-        ("{one cpu}", "Broker CPU s per million records", one("broker CPU s per million")),
+        (
+            "{one cpu}",
+            "Broker CPU s per million records",
+            one("broker CPU s per million"),
+        ),
         ("{three}", "MB/s", three("MB/s")),
-        ("{three cpu}", "Broker CPU s per million records", three("broker CPU s per million")),
+        (
+            "{three cpu}",
+            "Broker CPU s per million records",
+            three("broker CPU s per million"),
+        ),
         ("{consume}", "MB/s", consume("consume MB/s")),
-        ("{consume cpu}", "Broker CPU s per GB read", consume("consume broker CPU s per GB")),
+        (
+            "{consume cpu}",
+            "Broker CPU s per GB read",
+            consume("consume broker CPU s per GB"),
+        ),
         ("{latency}", "Milliseconds", latencies.to_vec()),
         ("{failover}", "Seconds", pauses.to_vec()),
         ("{memory}", "Resident MiB after 6 GB", memory.to_vec()),
     ];
-    let text = TEXT.replace("{setup}", &setup(results)).replace("{disk}", &disk(results));
-    tables.iter().fold(text, |text, (place, unit, lines)| text.replace(place, &table(results, unit, lines)))
+    let text = TEXT
+        .replace("{setup}", &setup(results))
+        .replace("{disk}", &disk(results));
+    tables.iter().fold(text, |text, (place, unit, lines)| {
+        text.replace(place, &table(results, unit, lines))
+    })
 }
 
 fn setup(results: &Results) -> String {
@@ -90,15 +137,31 @@ fn disk(results: &Results) -> String {
 
 /// A column for each broker that has a figure, then the default mode's ratio to each of the others.
 fn table(results: &Results, unit: &str, lines: &[Line<'_>]) -> String {
-    let has_figures = |broker: &Subject| lines.iter().any(|(_, row, figure)| results.median(row, *broker, figure).is_some());
+    let has_figures = |broker: &Subject| {
+        lines
+            .iter()
+            .any(|(_, row, figure)| results.median(row, *broker, figure).is_some())
+    };
     let brokers: Vec<Subject> = BROKERS.into_iter().filter(has_figures).collect();
     let bases = || brokers.iter().copied().filter(|broker| *broker != Durable);
     let heads = brokers.iter().map(|it| column(*it).to_owned());
-    let heads: Vec<String> = heads.chain(bases().map(|it| format!("Gracchus ÷ {}", column(it)))).collect();
-    let mut table = format!("| {unit} | {} |\n| --- |{}", heads.join(" | "), " ---: |".repeat(heads.len()));
+    let heads: Vec<String> = heads
+        .chain(bases().map(|it| format!("Gracchus ÷ {}", column(it))))
+        .collect();
+    let mut table = format!(
+        "| {unit} | {} |\n| --- |{}",
+        heads.join(" | "),
+        " ---: |".repeat(heads.len())
+    );
     for (name, row, figure) in lines {
-        let ratio = |base| results.ratio(row, figure, Durable, base).map_or(String::new(), |it| format!("{it:.2}"));
-        let cells = brokers.iter().map(|broker| entry(results, (row, figure), *broker));
+        let ratio = |base| {
+            results
+                .ratio(row, figure, Durable, base)
+                .map_or(String::new(), |it| format!("{it:.2}"))
+        };
+        let cells = brokers
+            .iter()
+            .map(|broker| entry(results, (row, figure), *broker));
         let cells: Vec<String> = cells.chain(bases().map(ratio)).collect();
         // Writing to a string cannot fail.
         let _ = write!(table, "\n| {name} | {} |", cells.join(" | "));
@@ -117,8 +180,13 @@ fn column(broker: Subject) -> &'static str {
 
 /// The median and the range.
 fn entry(results: &Results, (row, figure): (&str, &str), broker: Subject) -> String {
-    let spread = results.rows.get(row).and_then(|cells| cells.get(&broker)?.figures.get(figure));
-    spread.map_or(String::new(), |it| format!("{} ({}–{})", short(it.median), short(it.min), short(it.max)))
+    let spread = results
+        .rows
+        .get(row)
+        .and_then(|cells| cells.get(&broker)?.figures.get(figure));
+    spread.map_or(String::new(), |it| {
+        format!("{} ({}–{})", short(it.median), short(it.min), short(it.max))
+    })
 }
 
 #[cfg(test)]
@@ -137,13 +205,29 @@ mod tests {
 
     #[test]
     fn a_table_has_medians_ranges_and_ratios_of_the_brokers_that_ran() {
-        let samples = [(Durable, 1, 90.0), (Durable, 2, 300.0), (Durable, 3, 100.0), (Kafka, 1, 50.0)];
+        let samples = [
+            (Durable, 1, 90.0),
+            (Durable, 2, 300.0),
+            (Durable, 3, 100.0),
+            (Kafka, 1, 50.0),
+        ];
         let samples = samples.map(|(broker, repetition, rate)| {
-            Sample::new("java-defaults", broker, repetition, Ok((named([("MB/s", rate)]), 0.0)))
+            Sample::new(
+                "java-defaults",
+                broker,
+                repetition,
+                Ok((named([("MB/s", rate)]), 0.0)),
+            )
         });
         let page = page(&collect(&samples));
-        assert!(page.contains("| MB/s | Gracchus | Kafka | Gracchus ÷ Kafka |"), "{page}");
-        assert!(page.contains("200 B | 100 (90.0–300) | 50.0 (50.0–50.0) | 2.00 |"), "{page}");
+        assert!(
+            page.contains("| MB/s | Gracchus | Kafka | Gracchus ÷ Kafka |"),
+            "{page}"
+        );
+        assert!(
+            page.contains("200 B | 100 (90.0–300) | 50.0 (50.0–50.0) | 2.00 |"),
+            "{page}"
+        );
         assert!(!page.contains('{'), "{page}");
     }
 }

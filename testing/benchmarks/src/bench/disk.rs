@@ -22,8 +22,13 @@ const ROUNDS: usize = 1024;
 pub(super) fn direct_writes(bench: &Bench, _: Subject) -> Result<Figures> {
     let dir = fresh_dir(&bench.home.join("disk"))?;
     let mut options = OpenOptions::new();
-    options.write(true).create_new(true).custom_flags(OFlags::DIRECT.bits().cast_signed());
-    let file = options.open(dir.join("file")).context("the file system has no direct writes")?;
+    options
+        .write(true)
+        .create_new(true)
+        .custom_flags(OFlags::DIRECT.bits().cast_signed());
+    let file = options
+        .open(dir.join("file"))
+        .context("the file system has no direct writes")?;
     fallocate(&file, FallocateFlags::empty(), 0, (ROUNDS * LARGE) as u64)?;
     let figures = named([
         ("1 MiB, new blocks, MB/s", rate(&file, LARGE)?),
@@ -39,7 +44,9 @@ fn rate(file: &File, size: usize) -> Result<f64> {
     // Not zeros, which a virtual disk may skip.
     let buffer: Vec<u8> = (0..size + PAGE).map(|index| (index * 31 % 251) as u8).collect();
     let aligned = buffer.as_ptr().addr().wrapping_neg() % PAGE;
-    let bytes = buffer.get(aligned..aligned + size).context("the buffer has a spare page")?;
+    let bytes = buffer
+        .get(aligned..aligned + size)
+        .context("the buffer has a spare page")?;
     let began = Instant::now();
     for round in 0..ROUNDS {
         file.write_all_at(bytes, (round * size) as u64)?;

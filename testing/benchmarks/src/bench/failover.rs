@@ -21,7 +21,11 @@ const KILL_AFTER: Duration = Duration::from_secs(2);
 /// Kills and restarts nodes, starting with the active controller.
 pub(super) fn kills(bench: &Bench, subject: Subject) -> Result<Figures> {
     // The others wait for a session timeout each time.
-    let kills = if subject == Subject::GracchusDurable { 10 } else { 2 };
+    let kills = if subject == Subject::GracchusDurable {
+        10
+    } else {
+        2
+    };
     let mut session = Session::new(bench, subject.start_three(bench)?);
     let pauses = (0..kills).map(|round| kill(&mut session, round));
     let pauses: Vec<f64> = pauses.collect::<Result<_>>()?;
@@ -30,7 +34,10 @@ pub(super) fn kills(bench: &Bench, subject: Subject) -> Result<Figures> {
     Ok(named([
         ("kills", pauses.len() as f64),
         ("pause s", median(&pauses).context("no kill")?),
-        ("pause s, active controller", median(&of_controller).context("no kill")?),
+        (
+            "pause s, active controller",
+            median(&of_controller).context("no kill")?,
+        ),
         ("longest pause s", pauses.iter().copied().fold(0.0, f64::max)),
     ]))
 }

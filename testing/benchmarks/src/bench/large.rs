@@ -258,14 +258,33 @@ pub(super) fn start_many(bench: &Bench, subject: Subject) -> Result<Figures> {
     let topics: Vec<String> = (0..10).map(|number| format!("many-{number}")).collect();
     for topic in &topics {
         session.create(topic, 10_000, &[])?;
-        session.load("produce --records 50000 --keys 50000", topic, 10_000, ALL_BATCH_64K)?;
+        session.load(
+            "produce --records 50000 --keys 50000",
+            topic,
+            10_000,
+            ALL_BATCH_64K,
+        )?;
     }
-    let mut figures = named([("peak resident MB, producing", peak_resident_mb(session.running.pid()?))]);
-    for (name, restart) in [("clean", Running::restart as fn(&mut Running) -> _), ("unclean", Running::kill_and_restart)] {
+    let mut figures = named([(
+        "peak resident MB, producing",
+        peak_resident_mb(session.running.pid()?),
+    )]);
+    for (name, restart) in [
+        ("clean", Running::restart as fn(&mut Running) -> _),
+        ("unclean", Running::kill_and_restart),
+    ] {
         let starts = (0..3).map(|_| Ok(restart(&mut session.running)?.as_secs_f64()));
         let starts: Vec<f64> = starts.collect::<Result<_>>()?;
-        put(&mut figures, &format!("{name} s"), super::results::median(&starts).unwrap_or(f64::NAN));
-        put(&mut figures, &format!("peak resident MB, {name}"), peak_resident_mb(session.running.pid()?));
+        put(
+            &mut figures,
+            &format!("{name} s"),
+            super::results::median(&starts).unwrap_or(f64::NAN),
+        );
+        put(
+            &mut figures,
+            &format!("peak resident MB, {name}"),
+            peak_resident_mb(session.running.pid()?),
+        );
     }
     for topic in &topics {
         session.load("consume --records 50000", topic, 10_000, &[])?;

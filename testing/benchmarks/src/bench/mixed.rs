@@ -140,19 +140,29 @@ pub(super) fn tail(session: &Session<'_>, consumers: u64, records: u64) -> Resul
 
 /// A backlog is read from the disk, and nothing else happens.
 pub(super) fn consume_cold(session: &Session<'_>) -> Result<Figures> {
-    let stock = Produce { records: 1_000_000, ..KIB };
+    let stock = Produce {
+        records: 1_000_000,
+        ..KIB
+    };
     session.on_topic(4, &[], |topic| {
         session.load(&stock.words(), topic, 4, stock.settings)?;
         forget_pages(&session.running.dir)?;
         let words = format!("consume --records {}", stock.records);
         let (report, used) = session.metered(|| session.load(&words, topic, 4, &[]))?;
-        Ok(consumed(number(&report, "/MB~1s")?, used.broker_cpu, stock.records))
+        Ok(consumed(
+            number(&report, "/MB~1s")?,
+            used.broker_cpu,
+            stock.records,
+        ))
     })
 }
 
 fn consumed(rate: f64, broker_cpu: f64, records: u64) -> Figures {
     let gigabytes = (records * KIB.size) as f64 / 1e9;
-    named([("consume MB/s", rate), ("consume broker CPU s per GB", broker_cpu / gigabytes)])
+    named([
+        ("consume MB/s", rate),
+        ("consume broker CPU s per GB", broker_cpu / gigabytes),
+    ])
 }
 
 /// Writes every file of a folder to disk and out of the page cache.

@@ -66,7 +66,11 @@ pub struct Options {
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     brokers: Vec<Subject>,
     /// Samples of each row and broker.
-    #[arg(long, default_value_t = 5, default_value_if("compare", ArgPredicate::IsPresent, "3"))]
+    #[arg(
+        long,
+        default_value_t = 5,
+        default_value_if("compare", ArgPredicate::IsPresent, "3")
+    )]
     repetitions: u32,
     /// The size of the logs in the rows `compaction` and `start-10000`.
     #[arg(long, default_value_t = 10.0)]
@@ -148,7 +152,10 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
             std::fs::write(page, report::excerpt(&results, page, options.only.as_str()))?;
         }
         if let Some(page) = options.compare.as_ref().filter(|_| finished) {
-            std::fs::write(page, compare::page(&results::with_machine(&bench, ledger.samples())?))?;
+            std::fs::write(
+                page,
+                compare::page(&results::with_machine(&bench, ledger.samples())?),
+            )?;
         }
         return Ok(finished);
     }

@@ -39,7 +39,10 @@ impl Work {
     /// What is done, on however many nodes.
     pub(super) fn on_each_node(self) -> Work {
         match self {
-            Work::OnThree(name) => ROWS.iter().find(|row| row.name == name).map_or(self, |row| row.work),
+            Work::OnThree(name) => ROWS
+                .iter()
+                .find(|row| row.name == name)
+                .map_or(self, |row| row.work),
             work => work,
         }
     }
@@ -149,13 +152,22 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "produce-idempotent",
         title: "1 KiB, idempotent, batches of 64 KiB, 4 partitions",
-        work: Work::Produce(Produce { records: 600_000, size: 1024, settings: &["enable.idempotence=true", "linger.ms=5", "batch.size=65536"], ..PRODUCE }),
+        work: Work::Produce(Produce {
+            records: 600_000,
+            size: 1024,
+            settings: &["enable.idempotence=true", "linger.ms=5", "batch.size=65536"],
+            ..PRODUCE
+        }),
         who: OURS_AND_KAFKA,
     },
     Row {
         name: "produce-one-record",
         title: "200 B, idempotent, one record per request, 4 partitions",
-        work: Work::Produce(Produce { records: 40_000, settings: &["enable.idempotence=true", "linger.ms=0", "batch.num.messages=1"], ..PRODUCE }),
+        work: Work::Produce(Produce {
+            records: 40_000,
+            settings: &["enable.idempotence=true", "linger.ms=0", "batch.num.messages=1"],
+            ..PRODUCE
+        }),
         who: OURS_AND_KAFKA,
     },
     Row {
@@ -277,7 +289,12 @@ pub(super) const ROWS: &[Row] = &[
     Row {
         name: "produce-6g",
         title: "6 GB of 1 KiB, acks=all, batches of 256 KiB, 4 partitions",
-        work: Work::Produce(Produce { records: 6_000_000, size: 1024, settings: &["acks=all", "linger.ms=5", "batch.size=262144"], ..PRODUCE }),
+        work: Work::Produce(Produce {
+            records: 6_000_000,
+            size: 1024,
+            settings: &["acks=all", "linger.ms=5", "batch.size=262144"],
+            ..PRODUCE
+        }),
         who: OURS_AND_KAFKA,
     },
     Row {
@@ -537,7 +554,9 @@ impl Row {
     pub(super) fn concerns(&self, subject: Subject) -> bool {
         match subject.successor() {
             // Other rows may need what an earlier build lacks.
-            Some(current) => self.who.contains(&current) && compare::has_row(self.name) && self.name != "disk",
+            Some(current) => {
+                self.who.contains(&current) && compare::has_row(self.name) && self.name != "disk"
+            }
             None => self.who.contains(&subject),
         }
     }
@@ -564,6 +583,10 @@ mod tests {
 
     #[test]
     fn a_row_on_three_nodes_names_one_on_a_single_node() {
-        assert!(!ROWS.iter().any(|row| matches!(row.work.on_each_node(), Work::OnThree(_))));
+        assert!(
+            !ROWS
+                .iter()
+                .any(|row| matches!(row.work.on_each_node(), Work::OnThree(_)))
+        );
     }
 }

@@ -60,7 +60,10 @@ impl Session<'_> {
         match row.work.on_each_node() {
             Work::Produce(work) => {
                 // Three nodes write each record three times, on the same machine.
-                let work = Produce { records: work.records / self.running.nodes(), ..work };
+                let work = Produce {
+                    records: work.records / self.running.nodes(),
+                    ..work
+                };
                 self.on_topic(work.partitions, work.topic, |topic| self.produce(&work, topic))
             }
             Work::Latency(work) => self.on_topic(1, &[], |topic| self.latency(&work, topic)),
@@ -91,7 +94,12 @@ impl Session<'_> {
     }
 
     pub(super) fn create(&self, topic: &str, partitions: u32, settings: &[&str]) -> Result<()> {
-        self.load(&format!("topic --replication {}", self.running.nodes()), topic, partitions, settings)?;
+        self.load(
+            &format!("topic --replication {}", self.running.nodes()),
+            topic,
+            partitions,
+            settings,
+        )?;
         thread::sleep(Duration::from_millis(500));
         Ok(())
     }
@@ -174,8 +182,13 @@ impl Session<'_> {
             Tool::Throughput(work) => work,
             Tool::Defaults { records } => {
                 let records = records / self.running.nodes();
-                let (mut figures, used) = self.metered(|| java::produce_with_defaults(bootstrap, topic, records))?;
-                put(&mut figures, "broker CPU s per million", used.broker_cpu / records as f64 * MILLION);
+                let (mut figures, used) =
+                    self.metered(|| java::produce_with_defaults(bootstrap, topic, records))?;
+                put(
+                    &mut figures,
+                    "broker CPU s per million",
+                    used.broker_cpu / records as f64 * MILLION,
+                );
                 put(&mut figures, "resident MB", self.resident_mb()?);
                 return Ok(figures);
             }

@@ -85,7 +85,10 @@ impl Subject {
     /// The binary of a build of Gracchus, and the setting of its mode.
     fn build(self, bench: &Bench) -> Result<(&Path, &'static str)> {
         let binary = match self.successor() {
-            Some(_) => bench.previous.as_ref().context("give the earlier build with --previous")?,
+            Some(_) => bench
+                .previous
+                .as_ref()
+                .context("give the earlier build with --previous")?,
             None => &bench.binary,
         };
         match self.successor().unwrap_or(self) {
@@ -131,7 +134,10 @@ impl Subject {
     pub(super) fn start(self, bench: &Bench, settings: &[&str]) -> Result<Running> {
         let dir = fresh_dir(&bench.home.join(self.to_string()))?;
         match self {
-            Subject::GracchusDurable | Subject::GracchusPagecache | Subject::PreviousDurable | Subject::PreviousPagecache => {
+            Subject::GracchusDurable
+            | Subject::GracchusPagecache
+            | Subject::PreviousDurable
+            | Subject::PreviousPagecache => {
                 let node = self.prepare(bench, &dir, settings)?;
                 Running::gracchus(self, dir, node)
             }
@@ -157,11 +163,16 @@ impl Subject {
         let settings = [&REPLICATED[..], &[SOON_DELETED]].concat();
         let (cluster, strays) = if self == Subject::Kafka {
             let cluster = Cluster::start_kafka(&bench.binary, &dir, &settings)?;
-            let strays = IDS.iter().map(|id| Stray::started(&dir.join(format!("{id}.pid"))));
+            let strays = IDS
+                .iter()
+                .map(|id| Stray::started(&dir.join(format!("{id}.pid"))));
             (cluster, strays.collect::<Result<_>>()?)
         } else {
             let (binary, durability) = self.build(bench)?;
-            (Cluster::start(binary, &dir, &[&[durability], &settings[..]].concat())?, Vec::new())
+            (
+                Cluster::start(binary, &dir, &[&[durability], &settings[..]].concat())?,
+                Vec::new(),
+            )
         };
         Ok(Running {
             subject: self,

@@ -286,7 +286,10 @@ impl World {
     /// The controller sees a broker's connection close and its listener refuse another, unless the network is in the way.
     fn report_death(&mut self, id: BrokerId) {
         let epoch = self.node(id).and_then(|node| node.epoch);
-        let controller = self.witness.newest_controller().filter(|it| *it != id && Some(*it) != self.kafkas);
+        let controller = self
+            .witness
+            .newest_controller()
+            .filter(|it| *it != id && Some(*it) != self.kafkas);
         if let Some((epoch, controller)) = epoch.zip(controller)
             && let Some(life) = self.hosts.get(&controller).map(|host| host.life)
             && let Some(delay_ms) = self.delay_ms((id.0, controller.0), Traffic::Lifecycle)
