@@ -6,7 +6,7 @@ use storage::{AppendError, Appended, JudgedBatches, Origin};
 
 use super::super::error::AppendRefused;
 use super::super::waits::Woken;
-use super::{Isolation, Replica};
+use super::{Durability, Isolation, Replica};
 
 /// When a produce is answered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,12 @@ impl<P, F: Clone> Replica<P, F> {
             return Err(AppendRefused::NotEnoughReplicas { in_sync, needed });
         }
         let leader_epoch = leading.leader_epoch;
-        let appended = self.log.append_judged(&judged?, leader_epoch)?;
+        let judged = judged?;
+        match (acks, self.durability) {
+            (Acks::All, Durability::Fsync) => self.log.allow_deferral(),
+            _ => self.log.forbid_deferral().map_err(AppendError::from)?,
+        }
+        let appended = self.log.append_judged(&judged, leader_epoch)?;
         let required = Offset(appended.last_offset.0.saturating_add(1));
         if !appended.duplicate {
             self.bytes.append(required, appended.bytes);

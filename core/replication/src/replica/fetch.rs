@@ -105,6 +105,7 @@ impl<P, F: Clone> Replica<P, F> {
             }
             _ => drop(self.leading(fetch.current_leader_epoch)?),
         }
+        self.log.note_fetch();
         let end = self.log.log_end_offset();
         let diverging = self.diverging(fetch)?;
         let in_log = fetch.offset >= self.log.log_start_offset() && fetch.offset <= end;

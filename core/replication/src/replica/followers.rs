@@ -55,6 +55,7 @@ impl<P, F: Clone> Replica<P, F> {
         woken: &mut Vec<Woken<P, F>>,
     ) -> Result<FetchPlan, FetchRefused> {
         self.check_follower(asked)?;
+        self.log.note_fetch();
         let fetch = &asked.fetch;
         let (start, end) = (self.log.log_start_offset(), self.log.log_end_offset());
         let diverging = self.follower_diverges(asked)?;

@@ -209,6 +209,9 @@ impl<P, F: Clone> Replica<P, F> {
             }
             newest = epoch;
         }
+        if self.durability == super::Durability::Fsync {
+            self.log.allow_deferral();
+        }
         match self.log.append_as_follower(records, now_ms) {
             Err(AppendError::Offline) => Err(FollowRefused::Offline),
             Err(AppendError::OffsetOrder {

@@ -61,6 +61,10 @@ impl<P, F: Clone> Replica<P, F> {
 
     /// Another `durability` from now on. The watermark never moves back.
     pub fn set_durability(&mut self, durability: Durability, woken: &mut Vec<Woken<P, F>>) {
+        // Deferred records must not count before they are written.
+        if durability == Durability::PageCache && self.log.forbid_deferral().is_err() {
+            return self.go_offline(woken);
+        }
         self.durability = durability;
         self.advance(woken);
     }

@@ -4,15 +4,18 @@
 //! and a failed sync is final: what was not durable before it may be gone (rule 109). Both pass the tests of
 //! `contract.rs`.
 
+mod aligned;
 #[cfg(test)]
 mod contract;
 mod create_dir;
+mod deferring;
 mod random;
 mod real;
 mod revocable;
 mod shortage;
 mod sim;
 mod write_back;
+mod write_buffers;
 
 use std::fmt;
 use std::io::{self, IoSlice};
@@ -22,14 +25,16 @@ use std::sync::Arc;
 
 use wire::FileSource;
 
+pub(crate) use aligned::{HUGE_PAGE, aligned_bytes};
 pub(crate) use create_dir::create_dir_durably;
 pub use random::Random;
 pub use real::RealDisk;
 pub(crate) use revocable::{RevocableDisk, out_of_use};
 pub use shortage::Shortage;
 pub use sim::{SimDisk, SimFaults};
+pub use write_buffers::WriteBuffers;
 
-/// What positions, lengths and addresses are multiples of in reads of a file from [`Disk::open_uncached`].
+/// What positions, lengths and addresses are multiples of for a file from [`Disk::open_uncached`] or [`DiskFile::direct`].
 pub(crate) const UNCACHED_ALIGNMENT: usize = 4096;
 
 /// A buffer for such reads, and the place in it from which on it is aligned and has `size` bytes.
@@ -40,6 +45,20 @@ pub(crate) fn aligned_buffer(size: usize) -> (Vec<u8>, usize) {
     (buffer, skipped)
 }
 
+/// Writes whole pages through `direct`, or through `file` where there is none or it needs a coarser alignment.
+pub(crate) fn write_directly(
+    file: &dyn DiskFile,
+    direct: Option<&dyn DiskFile>,
+    pages: &[IoSlice<'_>],
+    position: u64,
+) -> io::Result<()> {
+    match direct.map(|direct| direct.write_all_at(pages, position)) {
+        Some(Err(error)) if error.kind() == io::ErrorKind::InvalidInput => file.write_all_at(pages, position),
+        Some(written) => written,
+        None => file.write_all_at(pages, position),
+    }
+}
+
 /// A file opened for reading and, unless opened by [`Disk::open_read`], writing.
 ///
 /// Calls take `&self`: positions are explicit, and the one writer of a partition orders its own writes.
@@ -47,6 +66,28 @@ pub trait DiskFile: FileSource {
     /// Writes all slices one after the other from `position` on, extending the file where needed. On an error any
     /// part may have been written: the caller truncates back before it writes again (rule 112).
     fn write_all_at(&self, slices: &[IoSlice<'_>], position: u64) -> io::Result<()>;
+
+    /// The same at the end of the file, for bytes that need not outlive the process before they are synced. A file from
+    /// [`Disk::with_write_buffers`] may keep them in memory.
+    fn append_deferred(&self, slices: &[IoSlice<'_>], position: u64) -> io::Result<()> {
+        self.write_all_at(slices, position)
+    }
+
+    /// Writes what was deferred, for a reader that opens the file by name or a sync of the whole file system.
+    fn write_deferred(&self) -> io::Result<()> {
+        Ok(())
+    }
+
+    /// Another handle of this file that bypasses the page cache, if the system allows it. Positions, lengths and addresses must
+    /// be multiples of 4096. Its writes still need a sync.
+    fn direct(&self) -> Option<Arc<dyn DiskFile>> {
+        None
+    }
+
+    /// Whether some bytes below `end` are deferred, so that [`FileSource::descriptor`] does not reach them yet.
+    fn is_deferred_below(&self, _end: u64) -> bool {
+        false
+    }
 
     /// Reads at most `buffer.len()` bytes from `position` on; 0 at the end of the file.
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize>;
@@ -119,6 +160,11 @@ pub trait Disk: Send + Sync + fmt::Debug {
     /// have to be aligned to 4096 bytes.
     fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         self.open_read(path)
+    }
+
+    /// A segment's file with [`DiskFile::append_deferred`], on the disk of a [`LogDir`](crate::LogDir).
+    fn with_write_buffers(&self, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
+        file
     }
 
     /// Whether the path itself is a symbolic link.

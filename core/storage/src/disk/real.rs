@@ -3,7 +3,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice, Read as _};
 use std::ops::Range;
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd};
 use std::os::unix::fs::{FileExt, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::sync::Arc;
@@ -151,6 +151,19 @@ impl DiskFile for RealFile {
             position += total as u64;
         }
         Ok(())
+    }
+
+    /// By way of `/proc`, because the file's name may be another file's by now.
+    fn direct(&self) -> Option<Arc<dyn DiskFile>> {
+        let mut options = OpenOptions::new();
+        options
+            .read(true)
+            .write(true)
+            .custom_flags(OFlags::DIRECT.bits().cast_signed());
+        let file = options
+            .open(format!("/proc/self/fd/{}", self.0.as_raw_fd()))
+            .ok()?;
+        Some(Arc::new(RealFile(file)))
     }
 
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {

@@ -8,7 +8,8 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use super::{DirEntry, DirLock, Disk, DiskFile};
+use super::deferring::DeferringFile;
+use super::{DirEntry, DirLock, Disk, DiskFile, WriteBuffers};
 
 /// See the module. Files that are open stay so.
 #[derive(Debug)]
@@ -16,6 +17,8 @@ pub(crate) struct RevocableDisk {
     disk: Arc<dyn Disk>,
     is_revoked: AtomicBool,
     under_way: AtomicUsize,
+    /// Here, because this is the disk that all logs of a directory share.
+    pub(crate) write_buffers: Arc<WriteBuffers>,
 }
 
 impl RevocableDisk {
@@ -24,6 +27,7 @@ impl RevocableDisk {
             disk,
             is_revoked: AtomicBool::new(false),
             under_way: AtomicUsize::new(0),
+            write_buffers: Arc::default(),
         }
     }
 
@@ -105,6 +109,10 @@ impl Disk for RevocableDisk {
 
     fn open_uncached(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
         self.call(|disk| disk.open_uncached(path))
+    }
+
+    fn with_write_buffers(&self, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
+        DeferringFile::new(file, Arc::clone(&self.write_buffers))
     }
 
     fn is_link(&self, path: &Path) -> io::Result<bool> {

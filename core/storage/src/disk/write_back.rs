@@ -1,4 +1,4 @@
-//! The one system call of ours that no safe crate offers.
+//! `sync_file_range`, which no safe crate offers.
 #![expect(unsafe_code, reason = "`sync_file_range` is in no crate but as C has it")]
 
 use std::io;

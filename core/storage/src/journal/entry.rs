@@ -19,6 +19,7 @@
 //! The batches are a client's bytes, and may look like entries. None is found among them: one is looked for only where
 //! another ends and at pages, and there it needs a number that follows.
 
+use bytes::BufMut;
 use model::{Offset, TopicPartition, Uuid, validate_topic_name};
 use wire::records::crc32c;
 
@@ -82,27 +83,27 @@ pub(super) fn entry_size(key: &JournalKey, batches: u64) -> u64 {
 
 /// Begins an entry at the end of `buffer`; [`finish`] completes it when the batches are behind it.
 pub(super) fn begin(
-    buffer: &mut Vec<u8>,
+    buffer: &mut impl BufMut,
     (sequence, in_round): (u64, InRound),
     kind: JournalKind,
     key: &JournalKey,
     base_offset: Offset,
 ) {
     let topic = key.topic_partition.topic.as_bytes();
-    buffer.extend_from_slice(&MAGIC.to_be_bytes());
-    buffer.extend_from_slice(&[0; 8]);
-    buffer.extend_from_slice(&sequence.to_be_bytes());
+    buffer.put_slice(&MAGIC.to_be_bytes());
+    buffer.put_slice(&[0; 8]);
+    buffer.put_slice(&sequence.to_be_bytes());
     let begins = if in_round == InRound::First {
         BEGINS_ROUND
     } else {
         0
     };
-    buffer.push(begins | u8::from(kind == JournalKind::Void));
-    buffer.extend_from_slice(&key.topic_id.0);
-    buffer.extend_from_slice(&key.topic_partition.partition.to_be_bytes());
-    buffer.extend_from_slice(&u16::try_from(topic.len()).unwrap_or(u16::MAX).to_be_bytes());
-    buffer.extend_from_slice(topic);
-    buffer.extend_from_slice(&base_offset.0.to_be_bytes());
+    buffer.put_u8(begins | u8::from(kind == JournalKind::Void));
+    buffer.put_slice(&key.topic_id.0);
+    buffer.put_slice(&key.topic_partition.partition.to_be_bytes());
+    buffer.put_slice(&u16::try_from(topic.len()).unwrap_or(u16::MAX).to_be_bytes());
+    buffer.put_slice(topic);
+    buffer.put_slice(&base_offset.0.to_be_bytes());
 }
 
 /// Completes the entry that begins at `start` and ends with the buffer.

@@ -46,9 +46,10 @@ use std::io::{self, IoSlice};
 use std::path::Path;
 use std::sync::Arc;
 
+use bytes::BytesMut;
 use model::Offset;
 
-use crate::disk::{Disk, DiskFile};
+use crate::disk::{Disk, DiskFile, HUGE_PAGE, UNCACHED_ALIGNMENT, aligned_bytes, write_directly};
 use entry::PAGE;
 pub use entry::{InRound, JournalHead, JournalKey, JournalKind};
 use mark::{CLOSED, Mark, NOTE};
@@ -61,8 +62,6 @@ pub(crate) use tail::{Place, Reach};
 
 /// The names of the two files. With a number at the end they would be those of partitions' folders.
 const NAMES: [&str; 2] = ["gracchus-journal-a", "gracchus-journal-b"];
-/// So much is gathered for one write.
-const CHUNK: usize = 1 << 20;
 
 /// The journal of a directory; see the module.
 #[derive(Debug)]
@@ -75,13 +74,16 @@ pub struct Journal {
     /// The half that takes entries.
     filling: usize,
     next_sequence: u64,
-    buffer: Vec<u8>,
+    /// What is gathered for the next write, which starts at a page.
+    buffer: BytesMut,
 }
 
 /// One of the two files.
 #[derive(Debug)]
 struct Half {
     file: Arc<dyn DiskFile>,
+    /// The same for rounds, which are never read while the broker runs.
+    direct: Option<Arc<dyn DiskFile>>,
     /// Where the next round begins; `None` until the mark of its turn is written.
     end: Option<u64>,
     /// Who has entries that replaying would find here.
@@ -139,7 +141,7 @@ impl Journal {
                 mark,
                 filling: 0,
                 next_sequence: first,
-                buffer: Vec::new(),
+                buffer: aligned_bytes(buffer_size(&mark)),
             })
         };
         made().inspect_err(|_| {
@@ -186,6 +188,7 @@ impl Journal {
         let mut position = self.make_room(round_size(round))?;
         let mut sequence = self.next_sequence;
         for (key, tail) in round {
+            position = self.make_space(position, entry::entry_size(key, tail.bytes()))?;
             let start = self.buffer.len();
             let number = (sequence, self.in_round(sequence));
             entry::begin(&mut self.buffer, number, JournalKind::Batches, key, tail.from());
@@ -199,9 +202,6 @@ impl Journal {
             }
             entry::finish(&mut self.buffer, start);
             sequence += 1;
-            if self.buffer.len() >= CHUNK {
-                position = self.write_buffer(position)?;
-            }
         }
         self.end_round(position, sequence, round.iter().map(|(key, _)| key))
     }
@@ -218,9 +218,10 @@ impl Journal {
         if self.has_room(size) == Takes::Later {
             return Ok(false);
         }
-        let position = self.make_room(size)?;
+        let mut position = self.make_room(size)?;
         let mut sequence = self.next_sequence;
         for key in &keys {
+            position = self.make_space(position, entry::entry_size(key, 0))?;
             let start = self.buffer.len();
             let number = (sequence, self.in_round(sequence));
             entry::begin(&mut self.buffer, number, JournalKind::Void, key, Offset::ZERO);
@@ -324,12 +325,30 @@ impl Journal {
         }
     }
 
-    fn write_buffer(&mut self, position: u64) -> io::Result<u64> {
-        let file = &self.halves[self.filling].file;
-        file.write_all_at(&[IoSlice::new(&self.buffer)], position)?;
-        let end = position + self.buffer.len() as u64;
-        self.buffer.clear();
-        Ok(end)
+    /// Has the buffer take an entry of this size without moving. Returns the position of its first byte.
+    fn make_space(&mut self, mut position: u64, size: u64) -> io::Result<u64> {
+        let size = usize::try_from(size).map_err(io::Error::other)?;
+        if self.buffer.len() + size > self.buffer.capacity() {
+            position = self.write_pages(position)?;
+        }
+        if self.buffer.len() + size > self.buffer.capacity() {
+            let mut larger = aligned_bytes(self.buffer.len() + size);
+            larger.extend_from_slice(&self.buffer);
+            self.buffer = larger;
+        }
+        Ok(position)
+    }
+
+    /// Writes the buffer's whole pages, and keeps the rest. Returns the position of that.
+    fn write_pages(&mut self, position: u64) -> io::Result<u64> {
+        let rest = self.buffer.len() % UNCACHED_ALIGNMENT;
+        let whole = self.buffer.len() - rest;
+        if whole > 0 {
+            self.halves[self.filling].write(self.buffer.split_at(whole).0, position)?;
+        }
+        self.buffer.copy_within(whole.., 0);
+        self.buffer.truncate(rest);
+        Ok(position + whole as u64)
     }
 
     /// Fills the last page, so that it need not be read, and makes the round durable.
@@ -339,11 +358,12 @@ impl Journal {
         next_sequence: u64,
         keys: impl Iterator<Item = &'a JournalKey>,
     ) -> io::Result<()> {
-        let unfilled = pages(position + self.buffer.len() as u64) - position;
         self.buffer
-            .resize(usize::try_from(unfilled).map_err(io::Error::other)?, 0);
-        let end = self.write_buffer(position)?;
-        self.buffer.shrink_to(2 * CHUNK);
+            .resize(self.buffer.len().next_multiple_of(UNCACHED_ALIGNMENT), 0);
+        let end = self.write_pages(position)?;
+        if self.buffer.capacity() > HUGE_PAGE {
+            self.buffer = aligned_bytes(buffer_size(&self.mark));
+        }
         let half = &mut self.halves[self.filling];
         half.file.sync_data()?;
         if half.flushed {
@@ -366,21 +386,36 @@ impl Half {
     fn create(disk: &dyn Disk, path: &Path, mark: &Mark) -> io::Result<Half> {
         let file = disk.open_or_create(path)?;
         file.set_len(0)?;
-        let zeros = vec![0; usize::try_from(mark.bytes).map_or(CHUNK, |all| all.min(CHUNK))];
-        let mut position = 0;
-        while position < mark.bytes {
-            let length = usize::try_from(mark.bytes - position).map_or(CHUNK, |left| left.min(CHUNK));
-            file.write_all_at(&[IoSlice::new(zeros.get(..length).unwrap_or_default())], position)?;
-            position += length as u64;
-        }
-        mark.write(&*file)?;
-        Ok(Half {
+        let half = Half {
+            direct: file.direct(),
             file,
             end: Some(PAGE),
             holds: BTreeSet::new(),
             flushed: true,
-        })
+        };
+        let mut zeros = aligned_bytes(buffer_size(mark));
+        zeros.resize(buffer_size(mark), 0);
+        for position in (0..mark.bytes).step_by(zeros.len()) {
+            let length =
+                usize::try_from(mark.bytes - position).map_or(zeros.len(), |left| left.min(zeros.len()));
+            half.write(zeros.split_at(length).0, position)?;
+        }
+        mark.write(&*half.file)?;
+        Ok(half)
     }
+
+    fn write(&self, pages: &[u8], position: u64) -> io::Result<()> {
+        write_directly(
+            &*self.file,
+            self.direct.as_deref(),
+            &[IoSlice::new(pages)],
+            position,
+        )
+    }
+}
+
+fn buffer_size(mark: &Mark) -> usize {
+    usize::try_from(mark.bytes).map_or(HUGE_PAGE, |bytes| bytes.min(HUGE_PAGE))
 }
 
 fn pages(bytes: u64) -> u64 {

@@ -393,7 +393,8 @@ impl Log {
         for batch in &mut placed {
             batch.position += start;
         }
-        if let Err(error) = active.append(slices, &placed, self.config.index_interval_bytes) {
+        let path = self.write_path(size);
+        if let Err(error) = active.append(slices, &placed, self.config.index_interval_bytes, path) {
             // A file that could not be opened was not written.
             if active.is_kept_open() {
                 self.state = WriteState::Torn;

@@ -52,6 +52,7 @@ impl Unsynced {
 
     /// Writes what [`Unsynced::sync`] would write before it syncs, for who is about to sync the whole file system instead.
     pub fn write(&self) -> io::Result<()> {
+        self.files.iter().try_for_each(|file| file.write_deferred())?;
         self.aside.as_ref().map_or(Ok(()), |aside| aside.write())
     }
 

@@ -10,6 +10,7 @@ mod cleaned;
 mod config;
 mod copy;
 mod cut;
+mod deferral;
 mod durability;
 mod journal;
 mod mirrored;
@@ -50,6 +51,7 @@ pub(crate) use cleaned::{Exchange, Replaced};
 pub use config::{CleanupPolicy, CompressedCheck, LogConfig};
 pub use copy::{COUNTED_EARLY, CopyStep, LogCopy, LogToCopy, MoveError, WholeCopy};
 pub use cut::{AnnouncedCut, CutTicket};
+use deferral::Deferral;
 use durability::Durability;
 pub use durability::Unsynced;
 pub use open::{Known, LogCheckpoint, LogPlace, RecoveryReport};
@@ -74,6 +76,7 @@ pub struct Log {
     /// The offset of the newest producer snapshot.
     snapshot_offset: Option<Offset>,
     durability: Durability,
+    deferral: Deferral,
     retired: Vec<Retired>,
     /// A segment whose files may be there but which is no part of the log.
     orphan: Option<Offset>,

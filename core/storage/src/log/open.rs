@@ -145,6 +145,7 @@ impl Log {
             orphan: None,
             unfinished: None,
             reserved: None,
+            deferral: super::Deferral::default(),
             gate: Gate::default(),
             state: WriteState::Sound,
             config,

@@ -130,7 +130,7 @@ impl LogReader {
             let sound = segment.sound_upto(bytes.clone(), self.end_of(index))?;
             outline.batches.retain(|batch| batch.bytes.end <= sound);
             outline.is_final |= sound < bytes.end;
-            outline.file = segment.range_source(self.truncations)?;
+            outline.file = segment.range_source(segment.size(), self.truncations)?;
             if outline.file.is_none() {
                 return Ok(LogOutline::default());
             }

@@ -140,7 +140,7 @@ impl LogReader {
                 FirstBatch::Limited => max_bytes as u64,
             };
             let end = sound_upto(wanted.min(end.saturating_sub(located.position)))?;
-            let Some(source) = segment.range_source(self.truncations)? else {
+            let Some(source) = segment.range_source(end, self.truncations)? else {
                 break;
             };
             let mut read = range(segment, source, located, end - located.position, upto, next_base);

@@ -604,6 +604,7 @@ impl Opening {
             orphan: None,
             unfinished: None,
             reserved: None,
+            deferral: super::Deferral::default(),
             gate: Gate::default(),
             state: WriteState::Sound,
         };

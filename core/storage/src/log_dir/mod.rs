@@ -19,7 +19,10 @@ use std::sync::{Arc, Mutex};
 
 use model::{BrokerEpoch, TopicPartition, Uuid};
 
-use crate::disk::{DirLock, Disk, RevocableDisk, create_dir_durably, out_of_use};
+use crate::disk::{
+    DirLock, Disk, RevocableDisk, UNCACHED_ALIGNMENT, WriteBuffers, aligned_buffer, create_dir_durably,
+    out_of_use,
+};
 use crate::locks::locked;
 use crate::log::{OpenError, Shutdown};
 use checkpoints::CheckpointFiles;
@@ -130,6 +133,22 @@ impl LogDir {
     /// The disk it lies on.
     pub fn disk(&self) -> &Arc<dyn Disk> {
         &self.disk
+    }
+
+    /// The memory for its logs' deferred appends.
+    pub fn write_buffers(&self) -> &WriteBuffers {
+        &self.revocable.write_buffers
+    }
+
+    /// Whether its file system has direct I/O in pages of 4096 bytes.
+    pub fn has_direct_io(&self) -> bool {
+        let direct = self
+            .disk
+            .open(&self.path.join(META_PROPERTIES))
+            .ok()
+            .and_then(|file| file.direct());
+        let (mut page, skipped) = aligned_buffer(UNCACHED_ALIGNMENT);
+        direct.is_some_and(|file| file.read_at(page.split_at_mut(skipped).1, 0).is_ok())
     }
 
     /// Makes everything in it durable at once, for who has many files to sync. A failure is final for the directory: what

@@ -44,6 +44,7 @@ pub struct Check {
 impl Check {
     /// Opens the files.
     pub fn begin(sealed: SealedSegment) -> io::Result<Check> {
+        sealed.segment.write_deferred()?;
         let window = Window::open(&*sealed.disk, &sealed.path())?;
         Ok(Check {
             indexes: IndexCheck::open(&sealed)?,

@@ -74,6 +74,23 @@ enum Handle {
     },
 }
 
+impl Handle {
+    fn open_file(&self) -> Option<Arc<dyn DiskFile>> {
+        match self {
+            Handle::Kept(file) | Handle::Detached { log: file, .. } => Some(Arc::clone(file)),
+            Handle::Loose(file) => file.as_ref().and_then(Weak::upgrade),
+        }
+    }
+}
+
+/// How an append reaches the file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum WritePath {
+    PageCache,
+    /// See [`DiskFile::append_deferred`].
+    Deferred,
+}
+
 #[derive(Clone, Debug)]
 struct State {
     /// The bytes of whole batches.
@@ -121,7 +138,7 @@ impl Segment {
         now_ms: i64,
     ) -> io::Result<Segment> {
         let files = SegmentFiles::new(dir, base_offset);
-        let log = disk.open_or_create(&files.log())?;
+        let log = disk.with_write_buffers(disk.open_or_create(&files.log())?);
         log.set_len(0)?;
         disk.remove_file_if_there(&files.transaction_index())?;
         let segment = Segment {
@@ -208,18 +225,14 @@ impl Segment {
     /// The `.log` file.
     pub(crate) fn log_file(&self) -> io::Result<Arc<dyn DiskFile>> {
         let mut handle = locked(&self.handle);
-        let known = match &*handle {
-            Handle::Kept(file) | Handle::Detached { log: file, .. } => Some(Arc::clone(file)),
-            Handle::Loose(file) => file.as_ref().and_then(Weak::upgrade),
-        };
-        if let Some(file) = known {
+        if let Some(file) = handle.open_file() {
             return Ok(file);
         }
         if self.is_removed() {
             // What has the name now is another segment.
             return Err(io::ErrorKind::NotFound.into());
         }
-        let file = self.disk.open(&self.files.log())?;
+        let file = self.disk.with_write_buffers(self.disk.open(&self.files.log())?);
         *handle = Handle::Loose(Some(Arc::downgrade(&file)));
         Ok(file)
     }
@@ -238,6 +251,12 @@ impl Segment {
     /// Whether the `.log` file stays open without a reader.
     pub(crate) fn is_kept_open(&self) -> bool {
         !matches!(*locked(&self.handle), Handle::Loose(_))
+    }
+
+    /// See [`DiskFile::write_deferred`]. A file that is not open has nothing deferred.
+    pub(crate) fn write_deferred(&self) -> io::Result<()> {
+        let open = locked(&self.handle).open_file();
+        open.map_or(Ok(()), |file| file.write_deferred())
     }
 
     /// Closes the `.log` file once no reader needs it.
@@ -339,10 +358,19 @@ impl Segment {
 
     /// Appends slices that hold these batches, whose positions are where they will lie. On an error nothing counts as
     /// appended, but bytes may lie behind the end: [`Segment::cut_to_size`] removes them.
-    pub(crate) fn append(&self, slices: &[IoSlice<'_>], batches: &[Placed], interval: u32) -> io::Result<()> {
+    pub(crate) fn append(
+        &self,
+        slices: &[IoSlice<'_>],
+        batches: &[Placed],
+        interval: u32,
+        path: WritePath,
+    ) -> io::Result<()> {
         let file = self.keep_open()?;
         let size = self.size();
-        file.write_all_at(slices, size)?;
+        match path {
+            WritePath::PageCache => file.write_all_at(slices, size)?,
+            WritePath::Deferred => file.append_deferred(slices, size)?,
+        }
         let mut state = self.write();
         let state = &mut *state;
         let Some(active) = &mut state.active else {

@@ -58,7 +58,9 @@ impl Segment {
         Segment {
             disk: Arc::clone(disk),
             files: SegmentFiles::new(dir, self.base_offset()),
-            handle: Mutex::new(kept.map_or(Handle::Loose(None), Handle::Kept)),
+            handle: Mutex::new(kept.map_or(Handle::Loose(None), |file| {
+                Handle::Kept(disk.with_write_buffers(file))
+            })),
             state: RwLock::new(State::clone(&self.read())),
             aborted: Mutex::new(aborted),
             inherited: self.inherited.of_copy(),

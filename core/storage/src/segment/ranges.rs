@@ -17,7 +17,7 @@ use planted::Plant;
 use wire::FileSource;
 
 use super::{Handle, Segment};
-use crate::disk::Shortage;
+use crate::disk::{DiskFile, Shortage};
 use crate::locks::locked;
 
 const NOT_TRUNCATED: u64 = u64::MAX;
@@ -47,7 +47,9 @@ impl Ranges {
 /// The `.log` file as it was when a range was taken from it.
 #[derive(Debug)]
 struct RangeSource {
-    file: Arc<dyn FileSource>,
+    file: Arc<dyn DiskFile>,
+    /// Some of the range was in memory only, so all of it is copied.
+    is_deferred: bool,
     /// The lowest position at which the file was truncated since.
     truncated_at: AtomicU64,
 }
@@ -61,7 +63,9 @@ impl RangeSource {
 impl FileSource for RangeSource {
     /// `None` after a truncation, so that every byte goes through the check below.
     fn descriptor(&self) -> Option<BorrowedFd<'_>> {
-        self.file.descriptor().filter(|_| self.is_whole())
+        self.file
+            .descriptor()
+            .filter(|_| self.is_whole() && !self.is_deferred)
     }
 
     fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
@@ -77,19 +81,25 @@ impl FileSource for RangeSource {
 }
 
 impl Segment {
-    /// The source for ranges that were located in a view of the log which has seen so many truncations. `None` if the segment
+    /// The source for ranges up to `end` that were located in a view of the log which has seen so many truncations. `None` if the segment
     /// was truncated since.
-    pub(crate) fn range_source(&self, truncations: u64) -> io::Result<Option<Arc<dyn FileSource>>> {
+    pub(crate) fn range_source(&self, end: u64, truncations: u64) -> io::Result<Option<Arc<dyn FileSource>>> {
         let mut ranges = locked(&self.ranges);
         if ranges.truncation > truncations {
             return Ok(None);
         }
         let newest = ranges.sources.last().and_then(Weak::upgrade);
-        if let Some(source) = newest.filter(|source| source.is_whole()) {
+        let file = newest
+            .as_ref()
+            .filter(|it| it.is_whole())
+            .map_or_else(|| self.log_file(), |it| Ok(Arc::clone(&it.file)))?;
+        let is_deferred = file.is_deferred_below(end);
+        if let Some(source) = newest.filter(|source| source.is_whole() && source.is_deferred == is_deferred) {
             return Ok(Some(source));
         }
         let source = Arc::new(RangeSource {
-            file: self.log_file()?.as_source(),
+            file,
+            is_deferred,
             truncated_at: AtomicU64::new(NOT_TRUNCATED),
         });
         ranges.may_be_in_sockets |= source.descriptor().is_some();
@@ -139,7 +149,7 @@ impl Segment {
             Ok(copy)
         });
         match copied {
-            Ok(copy) => *locked(&self.handle) = Handle::Kept(copy),
+            Ok(copy) => *locked(&self.handle) = Handle::Kept(self.disk.with_write_buffers(copy)),
             Err(error) if Shortage::behind(&error).is_some() => {
                 return self.disk.remove_file_if_there(&temporary).map(|()| false);
             }

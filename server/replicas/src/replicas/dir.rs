@@ -20,6 +20,7 @@ use super::ballast::Ballast;
 use super::disks::Identity;
 use super::journal::DirJournal;
 use super::log_summary::PartitionList;
+use super::log_writer::LogWriter;
 use super::open_logs::OpenLogs;
 use super::partition::HostedPartition;
 use super::scrubber::ScrubberInbox;
@@ -63,6 +64,13 @@ pub(super) enum Holds {
     PartitionsOnly,
 }
 
+/// What a node's log directories divide among them.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct DirShares {
+    pub(super) dirs: usize,
+    pub(super) open_logs: usize,
+}
+
 /// A log directory in use.
 pub(crate) struct HostedDir {
     log_dir: Arc<LogDir>,
@@ -88,6 +96,8 @@ pub(crate) struct HostedDir {
     pub(super) syncing: Mutex<()>,
     pub(super) journal: DirJournal,
     pub(super) open_logs: OpenLogs,
+    pub(super) log_writer: LogWriter,
+    shares: DirShares,
     pub(super) scrubber: ScrubberInbox,
     /// The partitions that the next tick of the upkeep looks at.
     looked_after: Mutex<Vec<Arc<HostedPartition>>>,
@@ -109,7 +119,7 @@ impl HostedDir {
         id: Uuid,
         holds: Holds,
         health: Arc<DirHealth>,
-        open_logs_max: usize,
+        shares: DirShares,
     ) -> Arc<HostedDir> {
         Arc::new(HostedDir {
             log_dir,
@@ -129,7 +139,9 @@ impl HostedDir {
             sync_times: Mutex::default(),
             syncing: Mutex::default(),
             journal: DirJournal::default(),
-            open_logs: OpenLogs::new(open_logs_max),
+            open_logs: OpenLogs::new(shares.open_logs / shares.dirs.max(1)),
+            log_writer: LogWriter::new(shares.dirs),
+            shares,
             scrubber: ScrubberInbox::default(),
             looked_after: Mutex::default(),
             broken: Mutex::default(),
@@ -148,7 +160,7 @@ impl HostedDir {
             opened.directory_id,
             Holds::PartitionsOnly,
             health,
-            self.open_logs.limit(),
+            self.shares,
         )
     }
 
@@ -157,13 +169,17 @@ impl HostedDir {
         self.health.online.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// Starts the syncer and the checkpointer.
+    /// Starts the syncer, the checkpointer and the log writer.
     pub(super) fn start_threads(self: &Arc<Self>) -> io::Result<()> {
         let mut threads = self.threads.lock();
         let (syncer, checkpointer) = (self.clone(), self.clone());
         threads.push(spawn(self.halt(), "syncer", move || syncer.sync_until_stopped())?);
         threads.push(spawn(self.halt(), "checkpointer", move || {
             checkpointer.follow_journal()
+        })?);
+        let writer = self.clone();
+        threads.push(spawn(self.halt(), "log-writer", move || {
+            writer.write_deferred_until_stopped()
         })?);
         Ok(())
     }
@@ -377,6 +393,7 @@ impl HostedDir {
         let Ok(Space { free, reserved, .. }) = Space::of(path) else {
             return;
         };
+        self.limit_deferral(free);
         let room = free.saturating_sub(reserved) / 2;
         self.room
             .store(i64::try_from(room).unwrap_or(i64::MAX), Ordering::Relaxed);

@@ -118,6 +118,7 @@ impl HostedDir {
         drop(state);
         // Woken requests respond and read, so the journal must be free.
         wake(members.woken);
+        self.wake_log_writer();
         remaining
     }
 

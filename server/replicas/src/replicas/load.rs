@@ -25,7 +25,7 @@ use storage::{
     Replayed, Shutdown,
 };
 
-use super::dir::{DirHealth, Holds, HostedDir};
+use super::dir::{DirHealth, DirShares, Holds, HostedDir};
 use super::partition::HostedPartition;
 use super::repairs::Repairs;
 use super::table::{Hosted, Topics};
@@ -77,10 +77,12 @@ pub(super) fn topic_config(image: &Image, node: &NodeConfig, topic: &str) -> Arc
 pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
     let health = DirHealth::new(open.dirs.len(), open.halt.clone());
     let (mut dirs, mut repairs, mut all) = (Vec::new(), Vec::new(), Vec::new());
-    let for_logs = open
-        .descriptors
-        .for_open_logs(open.config.network.max_connections);
-    let open_logs_max = for_logs / open.config.log_dirs.len().max(1);
+    let shares = DirShares {
+        dirs: open.config.log_dirs.len(),
+        open_logs: open
+            .descriptors
+            .for_open_logs(open.config.network.max_connections),
+    };
     for opened in &open.dirs {
         let holds = match opened.log_dir.path() == open.config.metadata_log_dir {
             true => Holds::MetadataLog,
@@ -91,7 +93,7 @@ pub(super) fn load(open: &OpenReplicas) -> Result<Opened, ReplicasError> {
             opened.directory_id,
             holds,
             health.clone(),
-            open_logs_max,
+            shares,
         );
         let is_needed = holds == Holds::MetadataLog || open.dirs.len() == 1;
         let elsewhere = superseded(open, opened, BTreeSet::new(), &[]);

@@ -19,6 +19,7 @@ mod in_sync;
 mod journal;
 mod load;
 mod log_summary;
+mod log_writer;
 mod monitor;
 mod moving;
 mod open_logs;

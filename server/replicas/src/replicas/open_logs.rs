@@ -36,10 +36,6 @@ impl OpenLogs {
         }
     }
 
-    pub(super) fn limit(&self) -> usize {
-        self.limit
-    }
-
     /// Drops the partitions, which hold their directory.
     pub(super) fn clear(&self) {
         self.queue.lock().clear();

@@ -681,6 +681,11 @@ impl State {
     }
 
     fn note_warm(&mut self, appended: &Appended, warm_from: &AtomicI64) {
+        if self.replica.as_ref().is_some_and(|it| it.log().is_deferring()) {
+            // These records may never enter the page cache.
+            self.warm_sample = Offset(appended.last_offset.0.saturating_add(1));
+            return warm_from.store(self.warm_sample.0, Ordering::Relaxed);
+        }
         self.bytes_since_sample = self.bytes_since_sample.saturating_add(appended.bytes);
         if self.bytes_since_sample >= WARM_BYTES {
             warm_from.store(self.warm_sample.0, Ordering::Relaxed);

@@ -199,6 +199,7 @@ impl HostedDir {
     }
 
     pub(super) fn stop_syncing(&self) {
+        self.log_writer.stop();
         self.queue.lock().stopped = true;
         self.queued.notify_one();
     }

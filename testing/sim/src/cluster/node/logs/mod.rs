@@ -373,7 +373,7 @@ impl Logs {
             match self.entropy.below(3) {
                 0 => self.checkpoint(slot)?,
                 1 => self.flush_soon(slot),
-                _ => {}
+                _ => self.log_dir(slot)?.write_buffers().write_all().map_err(halt)?,
             }
         }
         Ok(())

@@ -46,6 +46,8 @@ impl Dir {
         entropy: &mut Random,
     ) -> Result<Dir, Halt> {
         let log_dir = LogDir::open(Arc::new(disk.clone()), Path::new(DIR)).map_err(halt)?;
+        // Few chunks, so that they run out.
+        log_dir.write_buffers().set_limit(6, 4096);
         let known = log_dir
             .meta_properties()
             .map_err(halt)?

@@ -1,0 +1,47 @@
+//! Memory for direct writes.
+#![expect(unsafe_code, reason = "no crate advises on heap memory safely")]
+
+use bytes::BytesMut;
+
+use super::UNCACHED_ALIGNMENT;
+
+/// A device takes one contiguous huge page about twice as fast as 512 scattered ones.
+pub(crate) const HUGE_PAGE: usize = 2 << 20;
+
+/// An empty buffer that starts at a page, and stays there while it holds at most `capacity` bytes. From [`HUGE_PAGE`] on it is
+/// made of huge pages, where the system has them.
+pub(crate) fn aligned_bytes(capacity: usize) -> BytesMut {
+    let alignment = if capacity >= HUGE_PAGE {
+        HUGE_PAGE
+    } else {
+        UNCACHED_ALIGNMENT
+    };
+    let capacity = capacity.next_multiple_of(alignment);
+    let mut all = BytesMut::with_capacity(capacity + alignment);
+    let mut buffer = all.split_off(all.as_ptr().addr().wrapping_neg() % alignment);
+    drop(buffer.split_off(capacity));
+    if alignment == HUGE_PAGE {
+        let memory = buffer.spare_capacity_mut();
+        // The allocator may have touched this memory, and small pages that exist are not replaced.
+        for advice in [libc::MADV_DONTNEED, libc::MADV_HUGEPAGE] {
+            // SAFETY: these whole pages are exclusively borrowed, and their content is uninitialized. A failure changes nothing.
+            unsafe { libc::madvise(memory.as_mut_ptr().cast(), memory.len(), advice) };
+        }
+    }
+    buffer
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_buffer_is_aligned_and_does_not_move_while_it_fills() {
+        for (capacity, alignment) in [(1, 4096), (20_000, 4096), (HUGE_PAGE + 1, HUGE_PAGE)] {
+            let mut buffer = aligned_bytes(capacity);
+            let address = buffer.as_ptr().addr();
+            buffer.resize(capacity, 7);
+            assert_eq!((address % alignment, buffer.as_ptr().addr()), (0, address));
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! The memory in which a log directory's deferred appends wait. Kafka has no counterpart.
+
+use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, Weak};
+
+use bytes::BytesMut;
+
+use super::aligned::{HUGE_PAGE, aligned_bytes};
+use super::deferring::{DeferringFile, Extent};
+use crate::locks::locked;
+
+/// Chunks from this size on are cut from huge pages.
+const HUGE_FROM: usize = 64 << 10;
+/// So many full chunks are worth waking the writer.
+const DUE_CHUNKS: usize = 4;
+
+/// A bounded pool of chunks. It has none until [`WriteBuffers::set_limit`], so that nothing is deferred.
+#[derive(Debug, Default)]
+pub struct WriteBuffers {
+    pool: Mutex<Pool>,
+    /// The chunks that have filled up since the last [`WriteBuffers::write_full`].
+    filled: AtomicUsize,
+}
+
+#[derive(Debug, Default)]
+struct Pool {
+    chunk_bytes: usize,
+    chunks_max: usize,
+    in_use: usize,
+    free: Vec<BytesMut>,
+    /// Those that may have deferred bytes.
+    files: Vec<Weak<DeferringFile>>,
+}
+
+/// Memory of the pool, which it returns to when dropped.
+#[derive(Debug)]
+pub(super) struct Lease {
+    pub(super) bytes: BytesMut,
+    pool: Arc<WriteBuffers>,
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        let (mut bytes, mut pool) = (std::mem::take(&mut self.bytes), locked(&self.pool.pool));
+        bytes.clear();
+        pool.in_use -= 1;
+        pool.free.push(bytes);
+    }
+}
+
+/// How much of the pool an append may use.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Share {
+    All,
+    /// Thousands of slow partitions must leave chunks for the busy ones.
+    Half,
+}
+
+impl WriteBuffers {
+    /// Allows so many chunks from now on. The first call sets their size, a power of two of at least 4096.
+    pub fn set_limit(&self, chunks: usize, chunk_bytes: usize) {
+        let mut pool = locked(&self.pool);
+        pool.chunks_max = chunks;
+        if pool.chunk_bytes == 0 {
+            pool.chunk_bytes = chunk_bytes;
+        }
+    }
+
+    /// Whether [`WriteBuffers::write_full`] has enough to do.
+    pub fn is_due(&self) -> bool {
+        self.filled.load(Ordering::Relaxed) >= DUE_CHUNKS
+    }
+
+    /// Writes the chunks that are full. It waits for the disk, and makes nothing durable.
+    pub fn write_full(&self) -> io::Result<()> {
+        self.filled.store(0, Ordering::Relaxed);
+        let files = locked(&self.pool).files.clone();
+        files
+            .iter()
+            .filter_map(Weak::upgrade)
+            .try_for_each(|file| file.write_out(Extent::FullChunks))
+    }
+
+    /// The same for everything that is deferred. Call it regularly: it frees the chunks of idle logs.
+    pub fn write_all(&self) -> io::Result<()> {
+        let files = std::mem::take(&mut locked(&self.pool).files);
+        let files: Vec<_> = files.iter().filter_map(Weak::upgrade).collect();
+        files.iter().for_each(|file| file.unlist());
+        files.iter().try_for_each(|file| file.write_out(Extent::All))
+    }
+
+    /// Chunks for so many bytes, or none if the pool lacks any of them.
+    pub(super) fn lease(self: &Arc<Self>, bytes: usize, share: Share) -> Option<Vec<Lease>> {
+        let mut pool = locked(&self.pool);
+        let count = bytes.div_ceil(pool.chunk_bytes.max(1));
+        let limit = if share == Share::All {
+            pool.chunks_max
+        } else {
+            pool.chunks_max / 2
+        };
+        if pool.in_use + count > limit {
+            return None;
+        }
+        pool.in_use += count;
+        let leases = (0..count).map(|_| Lease {
+            bytes: pool.take(),
+            pool: Arc::clone(self),
+        });
+        Some(leases.collect())
+    }
+
+    pub(super) fn list(&self, file: Weak<DeferringFile>) {
+        locked(&self.pool).files.push(file);
+    }
+
+    pub(super) fn note_filled(&self) {
+        self.filled.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+impl Pool {
+    fn take(&mut self) -> BytesMut {
+        self.free.pop().unwrap_or_else(|| {
+            let size = self.chunk_bytes;
+            let mut slab = aligned_bytes(if size >= HUGE_FROM {
+                size.max(HUGE_PAGE)
+            } else {
+                size
+            });
+            while slab.capacity() > size {
+                self.free.push(slab.split_off(slab.capacity() - size));
+            }
+            slab
+        })
+    }
+}
