@@ -110,8 +110,15 @@ pub(crate) fn run(options: &Options) -> Result<Value> {
             Arc::new(Mutex::new(reports)),
         )?);
     }
-    if options.target.settings.iter().any(|(key, value)| key == "enable.idempotence" && value == "true") {
-        producers.iter().try_for_each(|producer| await_producer_id(options, producer))?;
+    if options
+        .target
+        .settings
+        .iter()
+        .any(|(key, value)| key == "enable.idempotence" && value == "true")
+    {
+        producers
+            .iter()
+            .try_for_each(|producer| await_producer_id(options, producer))?;
     }
     let (begin, cpu, window) = (now(), cpu_seconds(), window.as_deref());
     thread::scope(|scope| {

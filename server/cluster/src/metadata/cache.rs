@@ -1,11 +1,14 @@
 //! The image that requests are answered from.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 
 use arc_swap::ArcSwap;
+use broker_runtime::clock::steady_ms;
 use metadata::{Delta, Image};
-use model::Offset;
+use model::{BrokerId, Offset};
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 /// The published image: everything in it is committed, and this node has acted on it.
@@ -21,6 +24,8 @@ pub struct MetadataCache {
     acls_changed: AtomicI64,
     /// Until when no controller fences this broker, by the steady clock.
     session_end_ms: AtomicI64,
+    /// When each broker was last fenced without a controlled shutdown, by the steady clock.
+    failed_ms: Mutex<BTreeMap<BrokerId, i64>>,
     /// The images with changes of partitions that are committed, and that this node has not acted on yet.
     pub(super) changes_ahead: AtomicUsize,
 }
@@ -35,6 +40,7 @@ impl MetadataCache {
             topics_changed: AtomicI64::new(image.position.offset.0),
             acls_changed: AtomicI64::new(image.position.offset.0),
             session_end_ms: AtomicI64::new(i64::MAX),
+            failed_ms: Mutex::default(),
             changes_ahead: AtomicUsize::new(0),
             image: ArcSwap::new(image),
         }
@@ -85,6 +91,13 @@ impl MetadataCache {
         self.changes_ahead.load(Ordering::Relaxed) > 0 && self.image().cluster.brokers().count() > 1
     }
 
+    /// The brokers that were fenced without a controlled shutdown within so many milliseconds.
+    pub fn failed_within(&self, period_ms: i64) -> Vec<BrokerId> {
+        let mut failed = self.failed_ms.lock();
+        failed.retain(|_, at_ms| steady_ms() - *at_ms <= period_ms);
+        failed.keys().copied().collect()
+    }
+
     /// Waits until an image is published for which something holds, and yields it.
     pub async fn wait_for(&self, mut holds: impl FnMut(&Image) -> bool) -> Arc<Image> {
         let mut reached = self.reached.subscribe();
@@ -107,7 +120,15 @@ impl MetadataCache {
     pub(super) fn publish(&self, image: Arc<Image>, delta: &Delta) {
         let offset = image.position.offset;
         self.has_quotas.store(!image.quotas.is_empty(), Ordering::Relaxed);
-        let before = self.image.swap(image.clone());
+        let before = self.image();
+        for broker in image
+            .cluster
+            .brokers()
+            .filter(|it| it.fenced && before.cluster.is_active(it.id))
+        {
+            self.failed_ms.lock().insert(broker.id, steady_ms());
+        }
+        self.image.store(image.clone());
         let size = |image: &Image, id| image.topics.by_id(id).map(|topic| topic.partition_count());
         if delta
             .topics

@@ -13,8 +13,8 @@ use super::session::{Session, finish, named, number, start};
 use super::subject::Subject;
 
 const PARTITIONS: u32 = 6;
-/// Each partition gets a record about every 10 ms, for 3 s.
-const LOAD: &str = "produce --records 1800 --rate 600 --tick-ms 10 --keys 1000";
+/// Each partition gets a record about every 10 ms, for 4 s.
+const LOAD: &str = "produce --records 2400 --rate 600 --tick-ms 10 --keys 1000";
 const PRODUCER: &[&str] = &["enable.idempotence=true", "linger.ms=0"];
 const KILL_AFTER: Duration = Duration::from_secs(2);
 
@@ -52,7 +52,8 @@ fn kill(session: &mut Session<'_>, round: usize) -> Result<f64> {
     let mut from_controller = IDS.into_iter().cycle().skip_while(|id| *id != controller);
     let victim = from_controller.nth(round).context("the cycle is endless")?;
     let producing = start(&mut producer)?;
-    thread::sleep(KILL_AFTER);
+    // The client looks for new leaders once a second: kills are spread over that interval.
+    thread::sleep(KILL_AFTER + Duration::from_millis(round as u64 * 370 % 1_000));
     cluster.kill(victim)?;
     let longest_ms = number(&finish(producing)?, "/ack ms/max")?;
     cluster.resume(victim)?;

@@ -36,6 +36,10 @@ const INLINE_PARTITIONS_MAX: usize = 2_000;
 /// What the lists of brokers of one partition take, about.
 const PARTITION_LISTS: usize = 48;
 
+/// librdkafka 2.12 drops a partition's new leader if the same response omits the old one from the brokers, and asks again only a
+/// second later. So its clients see a failed broker for longer than that interval.
+const FAILED_BROKER_LISTED_MS: i64 = 1_500;
+
 /// The handler.
 pub struct Metadata;
 
@@ -56,6 +60,12 @@ impl Handler for Metadata {
             cluster_id: node.cluster_id.clone(),
             rights: node.rights(context),
             auto_create: node.config.topics.auto_create,
+            still_listed: match context.connection.software.get() {
+                Some(it) if it.name.contains("rdkafka") || it.name.starts_with("confluent-kafka") => {
+                    node.metadata.failed_within(FAILED_BROKER_LISTED_MS)
+                }
+                _ => Vec::new(),
+            },
             request,
         };
         let image = node.metadata.image();
@@ -81,6 +91,8 @@ struct Question {
     rights: Rights,
     /// `auto.create.topics.enable`.
     auto_create: bool,
+    /// Fenced brokers that this client is told of all the same.
+    still_listed: Vec<BrokerId>,
     request: Request,
 }
 
@@ -162,9 +174,19 @@ impl Question {
             image,
             listener: &self.listener,
         };
-        let brokers = describe_brokers(&view);
+        let mut brokers = describe_brokers(&view);
         // Controllers do not serve clients (KIP-590): any broker passes on what is the controller's.
         let controller_id = brokers.first().map_or(-1, |broker| broker.node_id);
+        let is_unlisted = |id: &&BrokerId| brokers.iter().all(|it| it.node_id != id.0);
+        let failed = self
+            .still_listed
+            .iter()
+            .filter(is_unlisted)
+            .filter_map(|id| image.cluster.broker(*id));
+        let failed: Vec<_> = failed
+            .filter_map(|broker| describe_broker(&view, broker))
+            .collect();
+        brokers.extend(failed);
         let topics = match self.topics() {
             None => image
                 .topics
@@ -406,6 +428,7 @@ mod tests {
                 cluster_id: "cluster".into(),
                 rights: Rights::all(),
                 auto_create: false,
+                still_listed: Vec::new(),
                 request,
             };
             question.reply(image.clone())
