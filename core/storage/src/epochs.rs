@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use model::{LeaderEpoch, Offset};
 
 use crate::checkpoint::{CheckpointError, parse_lines, render_lines};
-use crate::disk::{Disk, DiskFile};
+use disk::{Disk, DiskFile};
 
 pub(crate) const EPOCH_FILE: &str = "leader-epoch-checkpoint";
 
@@ -192,7 +192,7 @@ pub struct EpochEnd {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::SimDisk;
+    use disk::SimDisk;
     use std::path::Path;
 
     fn epochs(entries: &[(i32, i64)]) -> LeaderEpochs {

@@ -2,11 +2,9 @@
 
 mod checkpoint;
 mod cleaner;
-mod disk;
 mod epochs;
 mod error;
 mod journal;
-mod locks;
 mod log;
 mod log_dir;
 mod offline;

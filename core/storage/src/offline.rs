@@ -8,10 +8,10 @@ use std::sync::Arc;
 use model::Offset;
 use wire::records::{BatchError, Entry};
 
-use crate::disk::{Disk, DiskFile};
 use crate::segment::{
     OffsetEntry, Scanned, Scanner, Step, TimeEntry, decode_entries, load, parse_name, verify,
 };
+use disk::{Disk, DiskFile};
 
 /// A batch or message, and where it lies in its file.
 #[derive(Clone, Debug)]

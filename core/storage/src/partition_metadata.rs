@@ -5,8 +5,8 @@ use std::path::Path;
 
 use model::Uuid;
 
-use crate::disk::Disk;
 use crate::error::OpenError;
+use disk::Disk;
 
 pub(crate) const PARTITION_METADATA: &str = "partition.metadata";
 

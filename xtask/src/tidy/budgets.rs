@@ -7,7 +7,7 @@ use super::source::Source;
 /// What counts together, and the paths it has.
 const ROOMS: &[(&str, &[&str])] = &[
     ("wire", &["core/wire/", "core/wire-derive/"]),
-    ("storage", &["core/storage/"]),
+    ("storage", &["core/disk/", "core/storage/"]),
     ("replication", &["core/replication/"]),
     (
         "metadata",

@@ -12,7 +12,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("wire-derive", &[]),
     ("wire", &["model", "wire-derive"]),
     ("planted", &[]),
-    ("storage", &["model", "wire", "planted"]),
+    ("disk", &["wire"]),
+    ("storage", &["disk", "model", "wire", "planted"]),
     (
         "replication",
         &["model", "wire", "storage", "metadata", "planted"],

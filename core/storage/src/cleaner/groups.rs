@@ -6,9 +6,9 @@ use std::ops::Range;
 
 use model::Offset;
 
-use crate::disk::if_there;
 use crate::log::LogToClean;
 use crate::segment::can_hold;
+use disk::if_there;
 
 /// So many become one at most: two files of each are open while they do.
 const TOGETHER: usize = 64;

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use model::Offset;
 
-use crate::disk::{Disk, DiskFile};
 use crate::log::{AbortedTransaction, Exchange, LogToClean, ReadError, Replaced};
 use crate::segment::{CLEANED, FileKind, Indexes, Placed, Segment, SegmentFiles, Swap, replace_transactions};
+use disk::{Disk, DiskFile};
 
 /// See the module.
 #[derive(Debug)]

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use wire::records::{Batch, BatchError, DecompressionLimit, Entry};
 
-use crate::disk::DiskFile;
 use crate::log::ReadError;
 use crate::segment::{Scanner, Segment, Step, load, read_full, verify};
+use disk::DiskFile;
 
 /// See the module.
 #[derive(Debug)]

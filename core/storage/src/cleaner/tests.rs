@@ -12,9 +12,9 @@ use wire::records::{
 };
 
 use super::*;
-use crate::disk::{Disk, SimDisk, SimFaults};
 use crate::log::tests::support::{NOW, create, files, reopen, sync, try_reopen};
 use crate::log::{CleanupPolicy, FirstBatch, Log, LogConfig, Origin, Shutdown};
+use disk::{Disk, SimDisk, SimFaults};
 
 const EPOCH: LeaderEpoch = LeaderEpoch(3);
 const DAY: i64 = 86_400_000;

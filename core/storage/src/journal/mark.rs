@@ -24,7 +24,7 @@ use std::path::Path;
 use wire::records::crc32c;
 
 use super::entry::PAGE;
-use crate::disk::{Disk, DiskFile, is_no_file};
+use disk::{Disk, DiskFile, is_no_file};
 
 /// The file beside the two.
 pub(super) const NOTE: &str = "gracchus-journal";

@@ -49,7 +49,7 @@ use std::sync::Arc;
 use bytes::BytesMut;
 use model::Offset;
 
-use crate::disk::{Disk, DiskFile, HUGE_PAGE, UNCACHED_ALIGNMENT, aligned_bytes, write_directly};
+use disk::{Disk, DiskFile, HUGE_PAGE, UNCACHED_ALIGNMENT, aligned_bytes, write_directly};
 use entry::PAGE;
 pub use entry::{InRound, JournalHead, JournalKey, JournalKind};
 use mark::{CLOSED, Mark, NOTE};

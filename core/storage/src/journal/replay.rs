@@ -14,7 +14,7 @@ use model::Offset;
 use super::entry::{self, FIXED, InRound, JournalHead, JournalKey, JournalKind};
 use super::mark::{Mark, NOTE, Noted};
 use super::{Journal, NAMES, PAGE, pages};
-use crate::disk::{Disk, DiskFile, is_no_file};
+use disk::{Disk, DiskFile, is_no_file};
 
 /// Entries whose partition could not be opened when the journal was replayed.
 const KEPT: &str = "gracchus-journal-kept";

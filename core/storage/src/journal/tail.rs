@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use model::Offset;
 
-use crate::disk::DiskFile;
+use disk::DiskFile;
 
 /// The bytes of a log beyond its durable end. After a truncation the tail is unknown, and the files must be synced instead.
 #[derive(Clone, Debug)]

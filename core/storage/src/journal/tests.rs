@@ -9,10 +9,10 @@ use model::{LeaderEpoch, TopicPartition, Uuid};
 use wire::records::BatchBuilder;
 
 use super::*;
-use crate::disk::SimDisk;
 use crate::log::tests::support::place;
 use crate::log::{Log, LogCheckpoint, LogConfig, Origin};
 use crate::shutdown::Shutdown;
+use disk::SimDisk;
 
 const NOW: i64 = 1_700_000_000_000;
 /// Room for three rounds, of a page each, behind the first page.

@@ -15,11 +15,11 @@ use planted::Plant;
 
 use super::Log;
 use super::resume::PointTaken;
-use crate::disk::{Disk, DiskFile, Shortage};
 use crate::epochs::LeaderEpochs;
-use crate::locks::locked;
 use crate::producers::{KnownProducers, encode_snapshot};
 use crate::segment::SegmentFiles;
+use disk::locked;
+use disk::{Disk, DiskFile, Shortage};
 
 /// The change to the log that the files know of. Held while they are written: who comes late, with what is older or was cut
 /// off meanwhile, writes nothing.

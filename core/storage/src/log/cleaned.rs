@@ -13,10 +13,10 @@ use model::Offset;
 
 use super::replay::drop_snapshots;
 use super::{Log, LogConfig, LogReader};
-use crate::disk::Disk;
-use crate::locks::locked;
 use crate::producers::KnownProducers;
 use crate::segment::{Segment, Swap, remove_unfinished};
+use disk::Disk;
+use disk::locked;
 
 /// The gate, on the log's side.
 #[derive(Debug, Default)]

@@ -15,10 +15,10 @@ use model::Offset;
 use super::aside::ProducersTaken;
 use super::cleaned::Gate;
 use super::{Log, LogReader, WriteState};
-use crate::disk::{Disk, DiskFile};
 use crate::epochs::EPOCH_FILE;
 use crate::producers::encode_snapshot;
 use crate::segment::{Extent, FileKind, Segment, SegmentFiles, encode_transactions, parse_name};
+use disk::{Disk, DiskFile};
 
 /// The file in the folder of a log whose records count before they are durable. Apache Kafka leaves it alone.
 pub const COUNTED_EARLY: &str = "gracchus-counted-early";

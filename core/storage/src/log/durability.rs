@@ -16,8 +16,8 @@ use model::Offset;
 use super::aside::{Aside, ProducersTaken, WrittenChange, supersede};
 use super::resume::{PointTaken, ResumePoints};
 use super::{Log, WriteState};
-use crate::disk::{Disk, DiskFile};
 use crate::journal::{Piece, Place, Reach, Tail};
+use disk::{Disk, DiskFile};
 
 /// Files that hold what is not durable yet. Synced without any lock held, then given back to [`Log::mark_synced`].
 #[derive(Clone, Debug)]

@@ -36,7 +36,6 @@ use std::sync::Arc;
 
 use model::{LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition, Uuid};
 
-use crate::disk::Disk;
 pub use crate::epochs::EpochEnd;
 pub use crate::error::{AppendError, OpenError, ReadError, RecordFault, full_disk_remedy};
 pub use crate::journal::{Piece, Tail};
@@ -52,6 +51,7 @@ pub use config::{CleanupPolicy, CompressedCheck, LogConfig};
 pub use copy::{COUNTED_EARLY, CopyStep, LogCopy, LogToCopy, MoveError, WholeCopy};
 pub use cut::{AnnouncedCut, CutTicket};
 use deferral::Deferral;
+use disk::Disk;
 use durability::Durability;
 pub use durability::Unsynced;
 pub use open::{Known, LogCheckpoint, LogPlace, RecoveryReport};

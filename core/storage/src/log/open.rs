@@ -10,12 +10,12 @@ use super::cleaned::Gate;
 use super::durability::Durability;
 use super::recovery::Opening;
 use super::{Log, LogConfig, LogReader, OpenError, Shutdown, WriteState};
-use crate::disk::{Disk, create_dir_durably};
 use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::journal::JournalRows;
 use crate::partition_metadata::PartitionMetadata;
 use crate::producers::Producers;
 use crate::segment::Segment;
+use disk::{Disk, create_dir_durably};
 
 /// Where a log lies and whose it is.
 #[derive(Clone, Debug)]

@@ -18,13 +18,13 @@ use super::open::{LogCheckpoint, LogPlace, RecoveryReport};
 use super::replay::{ProducersAt, Rebuild, Replay, drop_snapshots, drop_snapshots_above};
 use super::resume::{RESUME_FILE, decode_point};
 use super::{Log, LogConfig, LogReader, ReadError, Shutdown, WriteState};
-use crate::disk::{DiskFile, if_there};
 use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::producers::Producers;
 use crate::segment::{
     CLEANED, Checksums, FileKind, Progress, RecoverHow, SWAP, Scanner, Segment, SegmentFiles, Step, Swap,
     parse_name,
 };
+use disk::{DiskFile, if_there};
 
 /// Removes segments from the end of a log, newest first, each durably before the next.
 pub(super) fn remove_segments(segments: &[Arc<Segment>]) -> io::Result<()> {

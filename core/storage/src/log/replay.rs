@@ -9,9 +9,9 @@ use wire::records::{Batch, Entry};
 
 use super::aside::ProducersTaken;
 use super::{AbortedTransaction, ReadError};
-use crate::disk::{Disk, DiskFile};
 use crate::producers::{Producers, decode_snapshot, encode_snapshot, producer_batch};
 use crate::segment::{FileKind, Scanned, Scanner, Segment, SegmentFiles, Step, load, parse_name};
+use disk::{Disk, DiskFile};
 
 /// The largest control batch that is read: a marker has 78 bytes.
 const CONTROL_MAX: u64 = 64 << 10;

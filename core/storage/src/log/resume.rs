@@ -14,10 +14,10 @@ use model::Offset;
 use wire::records::crc32c;
 
 use super::Log;
-use crate::disk::{Disk, DiskFile, Shortage};
 use crate::journal::Place;
 use crate::producers::{Producers, decode_snapshot, encode_snapshot};
 use crate::segment::{Progress, ProgressTaken, Segment, put_part, take_part};
+use disk::{Disk, DiskFile, Shortage};
 
 /// Apache Kafka leaves the file alone.
 pub(super) const RESUME_FILE: &str = "gracchus-resume-point";

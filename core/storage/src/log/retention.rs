@@ -13,8 +13,8 @@ use model::Offset;
 
 use super::replay::drop_old_snapshots;
 use super::{AppendError, Log, ReadError};
-use crate::disk::{Disk, Shortage};
 use crate::segment::{Segment, SegmentFiles, is_leap};
+use disk::{Disk, Shortage};
 
 /// A segment that left the log.
 #[derive(Clone, Debug)]

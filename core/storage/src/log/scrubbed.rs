@@ -7,7 +7,7 @@ use model::Offset;
 use super::replay::Replay;
 use super::sealed::SealedSegment;
 use super::{AbortedTransaction, Log, LogToClean, ReadError};
-use crate::disk::DiskFile;
+use disk::DiskFile;
 
 impl Log {
     /// The segment that holds an offset, or the first one where the log begins later; `None` unless it is sealed and below

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use model::Offset;
 
 use super::LogConfig;
-use crate::disk::Disk;
 use crate::epochs::LeaderEpochs;
 use crate::segment::{Scanned, Segment};
+use disk::Disk;
 
 /// A fully committed sealed segment, with a snapshot of its log's state; or, for checking only, a prefix of the active one.
 #[derive(Clone, Debug)]

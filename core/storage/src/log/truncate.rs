@@ -12,9 +12,9 @@ use planted::Plant;
 use super::recovery::remove_segments;
 use super::replay::{Rebuild, Replay, drop_snapshots_above};
 use super::{Log, ReadError};
-use crate::disk::Shortage;
 use crate::producers::Producers;
 use crate::segment::{Checksums, RecoverHow, Segment};
+use disk::Shortage;
 
 /// A cut that has begun.
 #[derive(Clone, Debug)]

@@ -11,10 +11,10 @@ use model::{CLUSTER_METADATA, Offset, TopicPartition};
 
 use super::{FolderKind, LogDir};
 use crate::checkpoint::{OffsetMap, parse_offsets, render_offsets};
-use crate::disk::{Disk, is_no_file};
 use crate::journal::{Journal, aside};
-use crate::locks::locked;
 use crate::log::{AnnouncedCut, CutTicket, OpenError};
+use disk::locked;
+use disk::{Disk, is_no_file};
 
 /// The checkpoints of a directory. What is not in them is 0, or where the first segment begins.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

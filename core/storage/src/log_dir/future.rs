@@ -20,10 +20,10 @@ use model::{TopicPartition, Uuid};
 
 use super::folder::{NAME_MAX, retired_name};
 use super::{FolderKind, LogDir, PartitionFolder};
-use crate::locks::locked;
 use crate::log::{LogCopy, MoveError};
 use crate::partition_metadata::PartitionMetadata;
 use crate::segment::{FileKind, SegmentFiles, parse_name};
+use disk::locked;
 
 /// In a copy of ours: empty until that is whole, and then the name that the source gets. Apache Kafka leaves it alone.
 const NOTE: &str = "gracchus-move";

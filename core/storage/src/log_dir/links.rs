@@ -5,10 +5,10 @@ use std::path::Path;
 use std::sync::atomic::Ordering;
 
 use super::LogDir;
-use crate::disk::if_there;
 use crate::epochs::EPOCH_FILE;
-use crate::locks::locked;
 use crate::partition_metadata::PARTITION_METADATA;
+use disk::if_there;
+use disk::locked;
 
 impl LogDir {
     /// To be called before a log is opened or created in a partition directory. If that is on another file system,

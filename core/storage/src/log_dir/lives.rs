@@ -118,7 +118,7 @@ mod tests {
     use std::sync::Arc;
 
     use super::*;
-    use crate::disk::{Disk, SimDisk};
+    use disk::{Disk, SimDisk};
 
     #[test]
     fn a_directory_knows_the_life_that_has_acted_and_those_that_were_about_to() {

@@ -19,14 +19,14 @@ use std::sync::{Arc, Mutex};
 
 use model::{BrokerEpoch, TopicPartition, Uuid};
 
-use crate::disk::{
-    DirLock, Disk, RevocableDisk, UNCACHED_ALIGNMENT, WriteBuffers, aligned_buffer, create_dir_durably,
-    out_of_use,
-};
-use crate::locks::locked;
 use crate::log::{OpenError, Shutdown};
 use checkpoints::CheckpointFiles;
 pub use checkpoints::{Arrival, Checkpoints};
+use disk::locked;
+use disk::{
+    DirLock, Disk, RevocableDisk, UNCACHED_ALIGNMENT, WriteBuffers, aligned_buffer, create_dir_durably,
+    out_of_use,
+};
 pub use folder::{FolderKind, PartitionFolder};
 pub use future::{Assigned, FoundFuture, FutureFate, Switch, can_have_future, settle_moves};
 pub use lives::DirLives;

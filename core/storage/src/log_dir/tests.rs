@@ -7,8 +7,8 @@ use model::{BrokerEpoch, BrokerId, Offset, TopicPartition, Uuid};
 
 use super::*;
 use crate::checkpoint::OffsetMap;
-use crate::disk::SimDisk;
 use crate::partition_metadata::PartitionMetadata;
+use disk::SimDisk;
 
 const DIR: &str = "/var/data/gracchus";
 
@@ -134,7 +134,7 @@ fn a_checkpoint_that_lost_what_it_said_is_told_and_one_that_never_said_anything_
 #[test]
 fn a_folder_in_the_place_of_a_checkpoint_is_told_and_in_nobodys_way() {
     let folder = tempfile::tempdir().unwrap();
-    let dir = LogDir::open(Arc::new(crate::disk::RealDisk), folder.path()).unwrap();
+    let dir = LogDir::open(Arc::new(disk::RealDisk), folder.path()).unwrap();
     std::fs::create_dir(folder.path().join("replication-offset-checkpoint")).unwrap();
     assert_eq!(dir.checkpoints().unwrap().unreadable.len(), 1);
     let offsets = OffsetMap::from([(TopicPartition::new("t", 0), Offset(7))]);

@@ -8,10 +8,10 @@ use wire::records::{BatchBuilder, ControlRecordType};
 
 use super::*;
 use crate::cleaner::{CleanProgress, CleanerLimits, Cleaning};
-use crate::disk::{Disk, SimDisk, SimFaults};
 use crate::log::tests::support::*;
 use crate::log::{CleanupPolicy, FirstBatch, Log, LogConfig, Origin, Shutdown};
 use crate::segment::FileKind;
+use disk::{Disk, SimDisk, SimFaults};
 
 const DAY: i64 = 86_400_000;
 /// An offset in the second segment of [`Replica::plain`].

@@ -10,8 +10,8 @@ use bytes::Bytes;
 use rustix::io::Errno;
 use wire::records::{BATCH_HEADER_SIZE, BatchError, Entry, crc32c_append};
 
-use crate::disk::{Disk, DiskFile, UNCACHED_ALIGNMENT as PAGE, aligned_buffer, if_there};
 use crate::segment::{CRC_START, LEGACY_MAX, Scanned, parse_entry};
+use disk::{Disk, DiskFile, UNCACHED_ALIGNMENT as PAGE, aligned_buffer, if_there};
 
 /// So much is read at a time.
 pub(super) const CHUNK: usize = 512 << 10;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use model::Offset;
 
-use crate::disk::Disk;
+use disk::Disk;
 
 /// The files of one segment.
 #[derive(Clone, Debug)]

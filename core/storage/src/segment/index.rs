@@ -11,7 +11,7 @@ use bytes::{Buf, BufMut};
 use model::Offset;
 
 use super::progress::{holds, put_part, take_part};
-use crate::disk::DiskFile;
+use disk::DiskFile;
 
 /// How many entries are written to the file at once.
 const PORTION: usize = 512;
@@ -351,7 +351,7 @@ mod tests {
     use std::path::Path;
 
     use super::*;
-    use crate::disk::{Disk, SimDisk};
+    use disk::{Disk, SimDisk};
 
     /// An index of many portions, and the file that has the older ones.
     fn written() -> (ActiveIndex<OffsetEntry>, std::sync::Arc<dyn DiskFile>) {

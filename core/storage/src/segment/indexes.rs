@@ -10,7 +10,7 @@ use model::Offset;
 use super::files::SegmentFiles;
 use super::index::{ActiveIndex, Floor, IndexEntry, OffsetEntry, TimeEntry, absolute, relative};
 use super::scan::Scanned;
-use crate::disk::{Disk, DiskFile, if_there};
+use disk::{Disk, DiskFile, if_there};
 
 /// The newest batches whose places are remembered: who reads at the end of a log needs no index.
 const RECENT: usize = 64;

@@ -11,7 +11,7 @@ use model::Offset;
 use super::Segment;
 use super::scan::{Scanner, Step};
 use crate::error::ReadError;
-use crate::locks::locked;
+use disk::locked;
 
 /// So many stretches of a segment are remembered: as many readers are spared each other's work.
 const STRETCHES_MAX: usize = 8;

@@ -10,8 +10,8 @@ use super::index::{
 };
 use super::scan::{LEGACY_MAX, Scanned, Scanner, Step, first_offset, load};
 use super::{FileKind, Placed, Segment};
-use crate::disk::{DiskFile, Shortage};
 use crate::error::ReadError;
+use disk::{DiskFile, Shortage};
 
 impl Segment {
     /// The first batch that holds `offset` or lies behind it, and the size of the segment; `None` where there is none.

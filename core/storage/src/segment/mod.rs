@@ -23,11 +23,11 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGua
 
 use model::Offset;
 
-use crate::disk::{Disk, DiskFile, if_there};
 use crate::error::ReadError;
 use crate::journal::aside;
-use crate::locks::locked;
 use crate::producers::AbortedTransaction;
+use disk::locked;
+use disk::{Disk, DiskFile, if_there};
 pub(crate) use files::{CLEANED, FileKind, SWAP, SegmentFiles, parse_name};
 use index::relative;
 pub(crate) use index::{IndexEntry, absolute, can_hold, decode_entries, is_leap};

@@ -5,8 +5,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, RwLock};
 
 use super::{FileKind, Handle, Segment, SegmentFiles, State};
-use crate::disk::{Disk, DiskFile, if_there};
-use crate::locks::locked;
+use disk::locked;
+use disk::{Disk, DiskFile, if_there};
 
 /// A segment at one moment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,8 +11,8 @@ use model::{LeaderEpoch, Offset};
 use wire::records::BATCH_HEADER_SIZE;
 
 use super::{FileKind, Indexes, Segment, decode_transactions, encode_transactions, parse_entry, read_full};
-use crate::disk::DiskFile;
 use crate::producers::AbortedTransaction;
+use disk::DiskFile;
 
 /// A segment as far as it is known.
 #[derive(Debug)]

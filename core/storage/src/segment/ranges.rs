@@ -17,8 +17,8 @@ use planted::Plant;
 use wire::FileSource;
 
 use super::{Handle, Segment};
-use crate::disk::{DiskFile, Shortage};
-use crate::locks::locked;
+use disk::locked;
+use disk::{DiskFile, Shortage};
 
 const NOT_TRUNCATED: u64 = u64::MAX;
 /// Up to this size a truncated segment is copied, which avoids tiny segments. A failover may truncate thousands.

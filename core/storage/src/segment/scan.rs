@@ -10,7 +10,7 @@ use wire::records::{
     crc32c_append,
 };
 
-use crate::disk::DiskFile;
+use disk::DiskFile;
 
 /// What a header hop reads at once: an index interval.
 const HOP_CHUNK: usize = 4 << 10;

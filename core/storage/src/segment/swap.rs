@@ -15,8 +15,8 @@ use model::Offset;
 
 use super::files::{CLEANED, FileKind, SWAP, SegmentFiles, parse_name};
 use super::scan::{Scanner, Step};
-use crate::disk::Disk;
 use crate::error::ReadError;
+use disk::Disk;
 
 /// An exchange of segments that is decided and not done. What lacks something on the way can be gone on with.
 #[derive(Debug)]
@@ -222,7 +222,7 @@ fn undecide(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::disk::SimDisk;
+    use disk::SimDisk;
 
     #[test]
     fn a_part_of_an_abandoned_swap_never_looks_decided() {

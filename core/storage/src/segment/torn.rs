@@ -7,7 +7,7 @@ use std::io;
 use model::Offset;
 
 use super::Scanned;
-use crate::disk::DiskFile;
+use disk::DiskFile;
 
 /// The least that a disk writes atomically.
 const SECTOR: u64 = 512;

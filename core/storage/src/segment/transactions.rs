@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use model::{Offset, ProducerId};
 
-use crate::disk::{Disk, DiskFile};
 use crate::producers::AbortedTransaction;
+use disk::{Disk, DiskFile};
 
 const VERSION: i16 = 0;
 const ENTRY_SIZE: usize = 34;

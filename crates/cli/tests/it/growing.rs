@@ -154,7 +154,7 @@ fn the_log_records_a_failover_and_tells_a_crash_from_a_shutdown() {
     site.run("kafka-topics --create --topic u --replica-assignment 2")
         .ok();
     drop(second);
-    until(|| logs("WARN fencing broker 2: no heartbeat for 9000 ms (broker.session.timeout.ms)\n"));
+    until(|| logs("WARN fencing broker 2: it closed its connections and refuses new ones"));
     until(|| logs("t-0: leader 2 -> 1, leader epoch 1, ISR [2, 1] -> [1]"));
     until(|| logs("3 leader changes, 3 under-replicated, 1 offline"));
     let second = site.start(2, &join);

@@ -5,9 +5,9 @@ use std::io;
 use std::path::Path;
 
 use super::{File, JournalContent, Replayed, aside, in_file};
-use crate::disk::Disk;
 use crate::journal::entry::{self, FIXED};
 use crate::shutdown::{LIVES, Shutdown};
+use disk::Disk;
 
 const NAMES: [&str; 2] = ["gracchus-journal-0", "gracchus-journal-1"];
 
@@ -72,9 +72,9 @@ mod tests {
     use model::{Offset, TopicPartition, Uuid};
 
     use super::*;
-    use crate::disk::SimDisk;
-    use crate::disk::create_dir_durably;
     use crate::journal::{InRound, JournalKey, JournalKind, PAGE};
+    use disk::SimDisk;
+    use disk::create_dir_durably;
 
     fn dir() -> &'static Path {
         Path::new("/data")

@@ -1,7 +1,7 @@
 //! What is damage to a whole file, and what a crash may leave.
 
 use super::*;
-use crate::disk::SimFaults;
+use disk::SimFaults;
 
 type Happening = fn(&World, usize);
 

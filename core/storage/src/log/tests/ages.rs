@@ -8,8 +8,8 @@ use model::{Offset, Uuid};
 use wire::records::Compression;
 
 use super::support::*;
-use crate::disk::{Disk, RealDisk, SimDisk};
 use crate::log::*;
+use disk::{Disk, RealDisk, SimDisk};
 
 fn config() -> LogConfig {
     LogConfig {

@@ -6,8 +6,8 @@ use model::{LeaderEpoch, Offset};
 use wire::records::BatchBuilder;
 
 use super::support::*;
-use crate::disk::{Disk, SimDisk, SimFaults};
 use crate::log::*;
+use disk::{Disk, SimDisk, SimFaults};
 
 const EPOCHS: &str = "/data/t-0/leader-epoch-checkpoint";
 

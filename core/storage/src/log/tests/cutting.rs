@@ -6,8 +6,8 @@ use model::{LeaderEpoch, Offset};
 use wire::records::ControlRecordType;
 
 use super::support::*;
-use crate::disk::{Disk, SimDisk, SimFaults};
 use crate::log::*;
+use disk::{Disk, SimDisk, SimFaults};
 
 fn filled(disk: &SimDisk, config: LogConfig, count: i64) -> Log {
     let mut log = create(disk, config);
@@ -373,13 +373,13 @@ fn a_crash_while_segments_are_removed_leaves_no_hole() {
         log.delete_old_segments(NOW + 1000, Offset(60)).unwrap();
         sync(&mut log);
         // The machine stops somewhere on the way: a failing sync of the folder ends the removal there.
-        let faults = crate::disk::SimFaults {
+        let faults = disk::SimFaults {
             sync_errors: 300_000,
-            ..crate::disk::SimFaults::default()
+            ..disk::SimFaults::default()
         };
         disk.set_faults(faults);
         let _ = log.take_deleted(i64::MAX).unwrap().remove();
-        disk.set_faults(crate::disk::SimFaults::default());
+        disk.set_faults(disk::SimFaults::default());
         disk.crash();
         let (log, report) = reopen(&disk, small(), Shutdown::Unclean, 60);
         let start = log.log_start_offset().0 as usize;

@@ -5,8 +5,8 @@ use std::path::Path;
 use model::Offset;
 
 use super::support::*;
-use crate::disk::{Disk, SimDisk};
 use crate::log::*;
+use disk::{Disk, SimDisk};
 
 /// A log of several segments that was closed in order, and the names of its segments.
 fn closed(disk: &SimDisk) -> Vec<String> {

@@ -7,9 +7,9 @@ use model::{Offset, TopicPartition, Uuid};
 use wire::records::batches;
 
 use super::support::*;
-use crate::disk::{Disk, SimDisk};
 use crate::journal::{Journal, JournalContent, JournalKey, Replayed};
 use crate::log::*;
+use disk::{Disk, SimDisk};
 
 const DIR: &str = "/data";
 

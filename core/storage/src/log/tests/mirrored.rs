@@ -8,9 +8,9 @@ use wire::records::{
 
 use super::support::*;
 use crate::cleaner::{CleanProgress, CleanerLimits, Cleaning};
-use crate::disk::{SimDisk, SimFaults};
 use crate::log::*;
 use crate::scrub::Check;
+use disk::{SimDisk, SimFaults};
 
 const SPAN: i64 = i32::MAX as i64;
 const FAR: i64 = 1 << 50;

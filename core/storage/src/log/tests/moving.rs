@@ -8,9 +8,9 @@ use model::{LeaderEpoch, Offset, TopicPartition, Uuid};
 use wire::records::ControlRecordType;
 
 use super::support::*;
-use crate::disk::{Disk, SimDisk};
 use crate::log::*;
 use crate::log_dir::*;
+use disk::{Disk, SimDisk};
 
 const TOPIC_ID: Uuid = Uuid([7; 16]);
 const START: Offset = Offset(13);

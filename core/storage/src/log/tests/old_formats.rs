@@ -11,10 +11,10 @@ use model::{LeaderEpoch, Offset, TopicPartition, Uuid};
 use wire::records::entries;
 
 use super::support::*;
-use crate::disk::{Disk, SimDisk};
 use crate::journal::{Journal, JournalContent, JournalKey};
 use crate::log::*;
 use crate::scrub::{Check, Likeness};
+use disk::{Disk, SimDisk};
 
 const ARCHIVE: &[u8] = include_bytes!("../../../../../tests/golden/kafka-old-formats-3.9.1.tar.gz");
 /// Forty records of each format, the oldest first.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use model::{Offset, TopicPartition, Uuid};
 
 use super::support::{NOW, append, batch, small};
-use crate::disk::{Disk as _, RealDisk};
 use crate::log::{Log, LogConfig, LogPlace};
+use disk::{Disk as _, RealDisk};
 
 const SEGMENT: u32 = 4 << 20;
 

@@ -8,8 +8,8 @@ use model::{Offset, Uuid};
 use wire::Records;
 
 use super::support::*;
-use crate::disk::{RealDisk, SimDisk};
 use crate::log::*;
+use disk::{RealDisk, SimDisk};
 
 fn append_all(log: &mut Log, values: &[&str]) {
     for value in values {

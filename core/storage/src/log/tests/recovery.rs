@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use model::{LeaderEpoch, Offset};
 
 use super::support::*;
-use crate::disk::{Disk, SimDisk};
 use crate::log::*;
+use disk::{Disk, SimDisk};
 
 fn path(name: &str) -> PathBuf {
     Path::new("/data/t-0").join(name)

@@ -7,9 +7,9 @@ use model::Offset;
 use wire::records::{Compression, ControlRecordType};
 
 use super::support::*;
-use crate::disk::{Disk, SimDisk, SimFaults};
 use crate::log::resume::RESUME_FILE;
 use crate::log::*;
+use disk::{Disk, SimDisk, SimFaults};
 
 const LOG: &str = "00000000000000000000.log";
 const INDEXES: [&str; 3] = [

@@ -8,9 +8,9 @@ use model::{Offset, TopicPartition};
 
 use super::support::*;
 use crate::checkpoint::OffsetMap;
-use crate::disk::{Disk, SimDisk};
 use crate::log::*;
 use crate::log_dir::LogDir;
+use disk::{Disk, SimDisk};
 
 fn open(disk: &SimDisk) -> LogDir {
     LogDir::open(Arc::new(disk.clone()), Path::new("/data")).unwrap()

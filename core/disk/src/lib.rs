@@ -9,6 +9,7 @@ mod aligned;
 mod contract;
 mod create_dir;
 mod deferring;
+mod locks;
 mod random;
 mod real;
 mod revocable;
@@ -25,20 +26,21 @@ use std::sync::Arc;
 
 use wire::FileSource;
 
-pub(crate) use aligned::{HUGE_PAGE, aligned_bytes};
-pub(crate) use create_dir::create_dir_durably;
+pub use aligned::{HUGE_PAGE, aligned_bytes};
+pub use create_dir::create_dir_durably;
+pub use locks::locked;
 pub use random::Random;
 pub use real::RealDisk;
-pub(crate) use revocable::{RevocableDisk, out_of_use};
+pub use revocable::{RevocableDisk, out_of_use};
 pub use shortage::Shortage;
 pub use sim::{SimDisk, SimFaults};
 pub use write_buffers::WriteBuffers;
 
 /// What positions, lengths and addresses are multiples of for a file from [`Disk::open_uncached`] or [`DiskFile::direct`].
-pub(crate) const UNCACHED_ALIGNMENT: usize = 4096;
+pub const UNCACHED_ALIGNMENT: usize = 4096;
 
 /// A buffer for such reads, and the place in it from which on it is aligned and has `size` bytes.
-pub(crate) fn aligned_buffer(size: usize) -> (Vec<u8>, usize) {
+pub fn aligned_buffer(size: usize) -> (Vec<u8>, usize) {
     let mut buffer = vec![0; size + UNCACHED_ALIGNMENT];
     let skipped = buffer.as_ptr().addr().wrapping_neg() % UNCACHED_ALIGNMENT;
     buffer.truncate(skipped + size);
@@ -46,7 +48,7 @@ pub(crate) fn aligned_buffer(size: usize) -> (Vec<u8>, usize) {
 }
 
 /// Writes whole pages through `direct`, or through `file` where there is none or it needs a coarser alignment.
-pub(crate) fn write_directly(
+pub fn write_directly(
     file: &dyn DiskFile,
     direct: Option<&dyn DiskFile>,
     pages: &[IoSlice<'_>],
@@ -162,7 +164,7 @@ pub trait Disk: Send + Sync + fmt::Debug {
         self.open_read(path)
     }
 
-    /// A segment's file with [`DiskFile::append_deferred`], on the disk of a [`LogDir`](crate::LogDir).
+    /// A segment's file with [`DiskFile::append_deferred`], on the disk of a log directory.
     fn with_write_buffers(&self, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
         file
     }
@@ -230,12 +232,12 @@ pub trait DirLock: Send + Sync {
 }
 
 /// Whether something that is no file, a folder or a pipe, has the name of one.
-pub(crate) fn is_no_file(error: &io::Error) -> bool {
+pub fn is_no_file(error: &io::Error) -> bool {
     error.kind() == io::ErrorKind::InvalidInput
 }
 
 /// What a call came to; `None` where its file is not there.
-pub(crate) fn if_there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+pub fn if_there<T>(result: io::Result<T>) -> io::Result<Option<T>> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         result => result.map(Some),

@@ -6,7 +6,7 @@ use std::path::Path;
 use super::Disk;
 
 /// Creates a directory and its missing ancestors, and syncs the parent of each.
-pub(crate) fn create_dir_durably(disk: &dyn Disk, path: &Path) -> io::Result<()> {
+pub fn create_dir_durably(disk: &dyn Disk, path: &Path) -> io::Result<()> {
     let mut missing: Vec<&Path> = path
         .ancestors()
         .take_while(|dir| !disk.exists(dir).unwrap_or(false))

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use super::{SimDisk, SimFaults};
-use crate::disk::{Disk, DiskFile};
+use crate::{Disk, DiskFile};
 
 const FILE: &str = "/d/f";
 

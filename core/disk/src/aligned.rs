@@ -6,11 +6,11 @@ use bytes::BytesMut;
 use super::UNCACHED_ALIGNMENT;
 
 /// A device takes one contiguous huge page about twice as fast as 512 scattered ones.
-pub(crate) const HUGE_PAGE: usize = 2 << 20;
+pub const HUGE_PAGE: usize = 2 << 20;
 
 /// An empty buffer that starts at a page, and stays there while it holds at most `capacity` bytes. From [`HUGE_PAGE`] on it is
 /// made of huge pages, where the system has them.
-pub(crate) fn aligned_bytes(capacity: usize) -> BytesMut {
+pub fn aligned_bytes(capacity: usize) -> BytesMut {
     let alignment = if capacity >= HUGE_PAGE {
         HUGE_PAGE
     } else {

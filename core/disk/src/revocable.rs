@@ -13,16 +13,17 @@ use super::{DirEntry, DirLock, Disk, DiskFile, WriteBuffers};
 
 /// See the module. Files that are open stay so.
 #[derive(Debug)]
-pub(crate) struct RevocableDisk {
+pub struct RevocableDisk {
     disk: Arc<dyn Disk>,
     is_revoked: AtomicBool,
     under_way: AtomicUsize,
     /// Here, because this is the disk that all logs of a directory share.
-    pub(crate) write_buffers: Arc<WriteBuffers>,
+    pub write_buffers: Arc<WriteBuffers>,
 }
 
 impl RevocableDisk {
-    pub(crate) fn new(disk: Arc<dyn Disk>) -> RevocableDisk {
+    /// Wraps the disk of one log directory.
+    pub fn new(disk: Arc<dyn Disk>) -> RevocableDisk {
         RevocableDisk {
             disk,
             is_revoked: AtomicBool::new(false),
@@ -32,7 +33,7 @@ impl RevocableDisk {
     }
 
     /// Every call fails from now on. Whether those from before have returned.
-    pub(crate) fn revoke(&self) -> bool {
+    pub fn revoke(&self) -> bool {
         self.is_revoked.store(true, Ordering::SeqCst);
         self.under_way.load(Ordering::SeqCst) == 0
     }
@@ -50,7 +51,7 @@ impl RevocableDisk {
 }
 
 /// What is said to who comes too late.
-pub(crate) fn out_of_use() -> io::Error {
+pub fn out_of_use() -> io::Error {
     io::Error::other("the log directory is offline")
 }
 
