@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, Weak};
 
 use wire::FileSource;
 
+use super::revocable::Access;
 use super::write_buffers::{Lease, Share, WriteBuffers};
 use super::{DiskFile, UNCACHED_ALIGNMENT as PAGE, write_directly};
 use crate::locks::locked;
@@ -27,6 +28,7 @@ const BUSY_APPEND: usize = 8 << 10;
 pub(super) struct DeferringFile {
     file: Arc<dyn DiskFile>,
     buffers: Arc<WriteBuffers>,
+    access: Arc<Access>,
     me: Weak<DeferringFile>,
     /// The end of the file. Never held while the disk is waited for.
     deferred: Mutex<Deferred>,
@@ -121,10 +123,15 @@ impl Deferred {
 }
 
 impl DeferringFile {
-    pub(super) fn new(file: Arc<dyn DiskFile>, buffers: Arc<WriteBuffers>) -> Arc<DeferringFile> {
+    pub(super) fn new(
+        file: Arc<dyn DiskFile>,
+        buffers: Arc<WriteBuffers>,
+        access: Arc<Access>,
+    ) -> Arc<DeferringFile> {
         Arc::new_cyclic(|me| DeferringFile {
             file,
             buffers,
+            access,
             me: me.clone(),
             deferred: Mutex::default(),
             has_deferred: AtomicBool::new(false),
@@ -199,7 +206,8 @@ impl DeferringFile {
             deferred.closed.extend(last.map(Arc::new));
             deferred.closed.iter().cloned().collect()
         };
-        self.write_chunks(&chunks)?;
+        // A directory that has failed may be in use again, with other records at these positions.
+        self.access.call(|| self.write_chunks(&chunks))?;
         let mut deferred = locked(&self.deferred);
         deferred.closed.drain(..chunks.len());
         self.has_deferred
@@ -352,7 +360,11 @@ mod tests {
         let buffers = Arc::<WriteBuffers>::default();
         buffers.set_limit(chunks, chunk_bytes);
         (
-            DeferringFile::new(disk.open_or_create(path).unwrap(), buffers.clone()),
+            DeferringFile::new(
+                disk.open_or_create(path).unwrap(),
+                buffers.clone(),
+                Arc::default(),
+            ),
             buffers,
         )
     }

@@ -11,12 +11,11 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use super::deferring::DeferringFile;
 use super::{DirEntry, DirLock, Disk, DiskFile, WriteBuffers};
 
-/// See the module. Files that are open stay so.
+/// See the module. Files that are open stay so, but their deferred appends are never written.
 #[derive(Debug)]
 pub struct RevocableDisk {
     disk: Arc<dyn Disk>,
-    is_revoked: AtomicBool,
-    under_way: AtomicUsize,
+    access: Arc<Access>,
     /// Here, because this is the disk that all logs of a directory share.
     pub write_buffers: Arc<WriteBuffers>,
 }
@@ -26,24 +25,36 @@ impl RevocableDisk {
     pub fn new(disk: Arc<dyn Disk>) -> RevocableDisk {
         RevocableDisk {
             disk,
-            is_revoked: AtomicBool::new(false),
-            under_way: AtomicUsize::new(0),
+            access: Arc::default(),
             write_buffers: Arc::default(),
         }
     }
 
     /// Every call fails from now on. Whether those from before have returned.
     pub fn revoke(&self) -> bool {
-        self.is_revoked.store(true, Ordering::SeqCst);
-        self.under_way.load(Ordering::SeqCst) == 0
+        self.access.is_revoked.store(true, Ordering::SeqCst);
+        self.access.under_way.load(Ordering::SeqCst) == 0
     }
 
     fn call<T>(&self, call: impl FnOnce(&dyn Disk) -> io::Result<T>) -> io::Result<T> {
+        self.access.call(|| call(&*self.disk))
+    }
+}
+
+/// Whether a directory may still be changed, and the calls that are doing so.
+#[derive(Debug, Default)]
+pub(super) struct Access {
+    is_revoked: AtomicBool,
+    under_way: AtomicUsize,
+}
+
+impl Access {
+    pub(super) fn call<T>(&self, call: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
         // Counted before the look: who revokes sees this call, or is seen by it.
         self.under_way.fetch_add(1, Ordering::SeqCst);
         let result = match self.is_revoked.load(Ordering::SeqCst) {
             true => Err(out_of_use()),
-            false => call(&*self.disk),
+            false => call(),
         };
         self.under_way.fetch_sub(1, Ordering::SeqCst);
         result
@@ -113,7 +124,7 @@ impl Disk for RevocableDisk {
     }
 
     fn with_write_buffers(&self, file: Arc<dyn DiskFile>) -> Arc<dyn DiskFile> {
-        DeferringFile::new(file, Arc::clone(&self.write_buffers))
+        DeferringFile::new(file, Arc::clone(&self.write_buffers), Arc::clone(&self.access))
     }
 
     fn is_link(&self, path: &Path) -> io::Result<bool> {

@@ -33,9 +33,12 @@ impl Log {
     /// so like a fetch this keeps later appends in the page cache for a while.
     pub fn forbid_deferral(&mut self) -> io::Result<()> {
         if self.deferral.has_deferred {
-            // Also in rolled segments: recovery would end the log at the first byte that is missing.
-            let mut unflushed = self.segments_from(self.flushed_offset());
-            unflushed.try_for_each(|(_, segment)| segment.write_deferred())?;
+            // Also in rolled and deleted segments: recovery would end the log at the first byte that is missing.
+            let unflushed = self
+                .segments_from(self.flushed_offset())
+                .map(|(_, segment)| segment);
+            let mut segments = self.retired.iter().map(|it| &it.segment).chain(unflushed);
+            segments.try_for_each(|segment| segment.write_deferred())?;
         }
         (self.deferral.is_allowed, self.deferral.has_deferred) = (false, false);
         self.note_fetch();

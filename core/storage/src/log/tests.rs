@@ -4,6 +4,7 @@ mod ages;
 mod aside;
 mod cutting;
 mod damage;
+mod deferred;
 mod journaled;
 mod mirrored;
 mod moving;

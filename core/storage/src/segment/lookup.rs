@@ -200,7 +200,9 @@ impl Segment {
 
     /// When its file was last written, if the disk tells.
     pub(crate) fn modified_ms(&self) -> Result<Option<i64>, ReadError> {
-        let modified = self.disk.modified_ms(&self.files.log());
+        let modified = self
+            .write_deferred()
+            .and_then(|()| self.disk.modified_ms(&self.files.log()));
         modified.map_err(|error| self.unreadable(error))
     }
 

@@ -38,7 +38,10 @@ impl OpenLogs {
 
     /// Drops the partitions, which hold their directory.
     pub(super) fn clear(&self) {
-        self.queue.lock().clear();
+        for partition in std::mem::take(&mut *self.queue.lock()) {
+            // It may have moved to another directory, which counts it from its next append.
+            partition.is_open.store(false, Ordering::Release);
+        }
     }
 
     fn is_full(&self) -> bool {
