@@ -270,6 +270,16 @@ impl Context<'_> {
         };
         sessions.succeed(serving);
         let mut ended = sessions.succeeded(cluster);
+        if self.leaves_to_unheard(sessions, &ended) {
+            return Err(BrokerError::OthersUnheard(id));
+        }
+        ended.retain(|other| *other != id);
+        Ok(ended)
+    }
+
+    /// Whether fencing these brokers would leave a partition to those alone that this controller has not heard yet.
+    pub fn leaves_to_unheard(&self, sessions: &BrokerSessions, ended: &[BrokerId]) -> bool {
+        let cluster = &self.image.cluster;
         let is_unheard = |id: &BrokerId| cluster.broker(*id).is_some_and(|it| sessions.is_unheard(it));
         let is_left_to_unheard = |(topic, _, partition): (&Arc<Topic>, i32, &Arc<Partition>)| {
             let stay = || partition.isr.iter().filter(|member| !ended.contains(member));
@@ -280,11 +290,7 @@ impl Context<'_> {
             };
             stay().all(is_unheard) && (enough()..partition.isr.len()).contains(&stay().count())
         };
-        if self.image.topics.partitions().any(is_left_to_unheard) {
-            return Err(BrokerError::OthersUnheard(id));
-        }
-        ended.retain(|other| *other != id);
-        Ok(ended)
+        self.image.topics.partitions().any(is_left_to_unheard)
     }
 
     /// `others` leave with it, and are fenced.

@@ -149,13 +149,13 @@ impl QuorumController {
             (self.led_ms, self.dead_leader) = (Some(now_ms), None);
         }
         if let Some(id) = followed.filter(|_| is_refusal && self.raft().leader().is_none()) {
-            self.dead_leader = self.image().cluster.broker(id).map(|it| (id, it.epoch, now_ms));
-        }
-        if self.is_active()
-            && let Some((id, epoch, since_ms)) = self.dead_leader.take()
-            && now_ms - since_ms <= DEATH_COUNTS_MS
-        {
-            self.fence_dead(now_ms, id, epoch)?;
+            // A separate broker may have the id of a dedicated controller.
+            let cluster = &self.image().cluster;
+            let process = cluster.controller(id.0).map(|it| it.incarnation_id);
+            let broker = cluster
+                .broker(id)
+                .filter(|it| process.is_none_or(|process| process == it.incarnation_id));
+            self.dead_leader = broker.map(|it| (id, it.epoch, now_ms));
         }
         if is_tick {
             self.look_after_brokers(now_ms)?;
@@ -176,6 +176,23 @@ impl QuorumController {
         self.flush(now_ms)
     }
 
+    /// Other brokers may have died with the previous controller. While it would leave a partition to those alone, it waits for
+    /// their heartbeats, or for all their sessions to expire together.
+    fn fence_dead_leader(&mut self, now_ms: i64) -> Result<(), Broken> {
+        self.dead_leader
+            .take_if(|(.., since_ms)| now_ms - *since_ms > DEATH_COUNTS_MS);
+        let Some((id, epoch, _)) = self.dead_leader.filter(|_| self.is_active()) else {
+            return Ok(());
+        };
+        let must_wait =
+            |turn: Turn<'_>| Decision::without_records(turn.context.leaves_to_unheard(turn.sessions, &[id]));
+        if self.decide_alone(now_ms, must_wait)? == Some(false) {
+            self.dead_leader = None;
+            self.fence_dead(now_ms, id, epoch)?;
+        }
+        Ok(())
+    }
+
     fn fence_dead(&mut self, now_ms: i64, id: BrokerId, epoch: BrokerEpoch) -> Result<(), Broken> {
         let fenced = self.decide_alone(now_ms, |turn| {
             fence_dead_broker(&turn.context, turn.sessions, id, epoch)
@@ -194,6 +211,7 @@ impl QuorumController {
     /// one could not be written, others take over if they can: they may have room.
     pub fn flush(&mut self, now_ms: i64) -> Result<Vec<Happening>, Broken> {
         self.take_effects(now_ms)?;
+        self.fence_dead_leader(now_ms)?;
         while self.member.owes_sync() {
             self.effects.extend(self.member.sync(now_ms)?);
             self.take_effects(now_ms)?;

@@ -105,10 +105,15 @@ fn with_a_partition() -> QuorumController {
     for id in 1..=2 {
         serve(&mut alone, id);
     }
+    create_topic(&mut alone, 2);
+    alone
+}
+
+fn create_topic(alone: &mut QuorumController, replication_factor: i16) {
     let topic = CreateTopic {
         name: "t".into(),
         num_partitions: 1,
-        replication_factor: 2,
+        replication_factor,
         ..CreateTopic::default()
     };
     let mut number = 0;
@@ -120,7 +125,6 @@ fn with_a_partition() -> QuorumController {
         create_topics(&turn.context, &[topic], Mode::Commit, &mut entropy)
     });
     made.unwrap().reply[0].1.as_ref().unwrap();
-    alone
 }
 
 fn is_told(happenings: Vec<Happening>) -> bool {
@@ -293,6 +297,7 @@ fn a_new_controller_fences_the_broker_of_its_dead_predecessor_and_no_other() {
     let mut nodes: Vec<_> = (1..=3).map(|id| controller(&SimDisk::new(1), id, 3)).collect();
     let first = run(&mut nodes, 0..4_000);
     (1..=3).for_each(|id| serve(&mut nodes[first], id));
+    create_topic(&mut nodes[first], 3);
     run(&mut nodes, 4_000..4_200);
     // The leader responds to the waiting fetches, and dies before the next ones arrive.
     for happening in nodes[first].step(4_800, Input::Tick).unwrap() {
@@ -309,6 +314,16 @@ fn a_new_controller_fences_the_broker_of_its_dead_predecessor_and_no_other() {
         }
     }
     let second = run_without(&mut nodes, Some(first), 4_850..5_200);
+    assert!(
+        !is_fenced(&nodes[second], i32::try_from(first).unwrap() + 1),
+        "the others may have died too"
+    );
+    wish(
+        &mut nodes[second],
+        i32::try_from(second).unwrap() + 1,
+        BrokerWish::Serve,
+    );
+    run_without(&mut nodes, Some(first), 5_200..5_300);
     let fenced = [1, 2, 3].map(|id| is_fenced(&nodes[second], id));
     assert_eq!(fenced, [0, 1, 2].map(|place| place == first));
 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use broker_api::dispatch::Node;
+use broker_cluster::controller::Standing;
 use broker_cluster::metadata::registration;
 use broker_runtime::clock::steady_ms;
 use broker_runtime::log_limit::LogLimit;
@@ -137,8 +138,14 @@ impl Heartbeats {
     }
 
     async fn sleep(&mut self, pause: Duration) -> Outcome {
+        // A new controller detects no death, and fences no dead predecessor, before it has had heartbeats.
+        let mut standing = self.node.controller.standing().clone();
+        let leader_of = |it: &Standing| (it.epoch, it.leader.as_ref().map(|leader| leader.id));
+        let before = leader_of(&standing.borrow());
+        let elected = async { standing.wait_for(|now| leader_of(now) != before).await.is_ok() };
         tokio::select! {
             () = sleep(pause) => {}
+            true = elected => {}
             // The sender is gone when the node stops without a controlled shutdown.
             changed = self.intents.changed() => if changed.is_err() { sleep(pause).await },
             () = self.node.replicas().news() => {}

@@ -20,6 +20,7 @@ pub use fetch_size::trimmed;
 pub use host::{Ack, Controller};
 pub use liveness::Liveness;
 pub use open::{ControllerThread, OpenController, OpenControllerError, QuorumMember};
+pub use standing::Standing;
 
 #[cfg(test)]
 mod tests;
