@@ -59,6 +59,8 @@ pub(super) struct Opening {
     pub(super) whole_bytes: u64,
     /// Files that were written here and are not durable.
     files: Vec<Arc<dyn DiskFile>>,
+    /// Whether recovery has synced the directory, and no snapshot or segment came or went since.
+    are_names_synced: bool,
 }
 
 impl Opening {
@@ -81,6 +83,7 @@ impl Opening {
             committed: Offset::ZERO,
             whole_bytes: 0,
             files: Vec::new(),
+            are_names_synced: false,
         }
     }
 
@@ -291,9 +294,8 @@ impl Opening {
         let sealed = self.segments.len().saturating_sub(1);
         self.check_indexes(sealed)?;
         self.check_joins(sealed)?;
-        let (limits, interval) = (self.config.index_limits(), self.config.index_interval_bytes);
         let end = match newest.has_sound_aborted()? {
-            true => newest.reopen(limits, interval, self.now_ms)?,
+            true => newest.reopen(self.config.index_interval_bytes, self.now_ms)?,
             false => None,
         };
         let Some(end) = end else {
@@ -380,7 +382,10 @@ impl Opening {
         let point = self.resume_point(first, recovery_point)?;
         self.place.disk.sync_dir(&self.dir)?;
         let sound_upto = recovery_point.max(base);
-        drop_snapshots_above(&*self.place.disk, &self.dir, sound_upto)?;
+        self.are_names_synced = self.snapshots.iter().all(|taken| *taken <= sound_upto);
+        if !self.are_names_synced {
+            drop_snapshots_above(&*self.place.disk, &self.dir, sound_upto)?;
+        }
         let before = self.segments.get(..first).unwrap_or_default();
         let replay = self.replay(before);
         let (mut rebuild, mut resumed) = match point {
@@ -473,7 +478,6 @@ impl Opening {
     ) -> Result<Offset, ReadError> {
         let how = RecoverHow {
             interval: self.config.index_interval_bytes,
-            limits: self.config.index_limits(),
             now_ms: self.now_ms,
             checksums: match Plant::NoChecksums.is_planted() {
                 true => Checksums::Skipped,
@@ -522,13 +526,15 @@ impl Opening {
         taken > self.log_end_offset || self.report.recovered_segments == 0 && is_superseded()
     }
 
-    fn drop_idle_snapshots(&self) -> io::Result<()> {
+    fn drop_idle_snapshots(&mut self) -> io::Result<()> {
         let is_idle = |taken| self.is_idle_snapshot(taken);
-        // Only recovery writes others than those that were there.
-        if self.report.recovered_segments == 0 && !self.snapshots.iter().copied().any(is_idle) {
+        // Only the recovery of several segments writes others than those that were there.
+        if self.report.recovered_segments <= 1 && !self.snapshots.iter().copied().any(is_idle) {
             return Ok(());
         }
-        drop_snapshots(&*self.place.disk, &self.dir, is_idle)
+        drop_snapshots(&*self.place.disk, &self.dir, is_idle)?;
+        self.are_names_synced = false;
+        Ok(())
     }
 
     /// Puts the log together.
@@ -558,7 +564,7 @@ impl Opening {
             let limits = self.config.index_limits();
             let segment = Segment::create(&disk, &self.dir, log_start_offset, limits, self.now_ms)?;
             self.segments.push(Arc::new(segment));
-            self.log_end_offset = log_start_offset;
+            (self.log_end_offset, self.are_names_synced) = (log_start_offset, false);
         }
         self.drop_idle_snapshots()?;
         self.epochs_changed |= self.epochs.recovered_end(self.log_end_offset);
@@ -574,7 +580,7 @@ impl Opening {
         let mut durability = Durability::new(synced, end.filter(|_| synced == self.log_end_offset));
         let snapshot_offset = self.producers.snapshot_offset;
         // After an unclean end not even the names that are there are known to be durable.
-        if !self.files.is_empty() || checkpoint.shutdown == Shutdown::Unclean {
+        if !self.files.is_empty() || checkpoint.shutdown == Shutdown::Unclean && !self.are_names_synced {
             durability.add(std::mem::take(&mut self.files));
         }
         durability.found_snapshot(snapshot_offset);

@@ -151,9 +151,11 @@ pub(super) struct Rebuild {
 impl Rebuild {
     /// Before the segment at `base` is read. Snapshots up to `sound_upto` are of this log.
     pub(super) fn new(replay: Replay, base: Offset, sound_upto: Offset) -> Result<Rebuild, ReadError> {
-        let newest = replay.newest_snapshot(sound_upto)?;
+        let snapshots = snapshot_offsets(&*replay.disk, &replay.dir)?;
+        let (older, newer) = snapshots.iter().partition(|taken| **taken <= base);
+        let newest = replay.newest_of(newer, sound_upto)?;
         let from_snapshot = (newest.snapshot_offset > Some(base)).then_some(newest);
-        let from_batches = replay.producers_at(base)?;
+        let from_batches = replay.producers_by(older, base)?;
         Ok(Rebuild {
             replay,
             from_batches,

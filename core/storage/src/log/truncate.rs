@@ -173,7 +173,6 @@ impl Log {
     fn reindex(&mut self, segment: &Segment, now_ms: i64) -> Result<(), ReadError> {
         let how = RecoverHow {
             interval: self.config.index_interval_bytes,
-            limits: self.config.index_limits(),
             now_ms,
             checksums: Checksums::Skipped,
             committed: self.view.log_end_offset,

@@ -1,7 +1,7 @@
 //! The offset index and the time index of a segment: sparse, sorted, entries of fixed size.
 //!
-//! While a segment is active the newest entries lie in memory and reach their files in portions; the files are as long
-//! as they may grow, full of zeros, as Kafka's are. Everything else is searched by positioned reads. An index is a
+//! While a segment is active the newest entries lie in memory and reach their files in portions; a new segment's files
+//! are preallocated with zeros, as Kafka's are. Everything else is searched by positioned reads. An index is a
 //! hint: what it points to is checked, and a wrong one costs time, never records.
 
 use std::io::{self, IoSlice};

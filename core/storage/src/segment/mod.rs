@@ -145,7 +145,15 @@ impl Segment {
             handle: Mutex::new(Handle::Kept(log)),
             ..Segment::written(disk, files, 0, None, Vec::new())
         };
-        segment.activate(Indexes::new(base_offset), base_offset, now_ms, limits)?;
+        for (path, size) in [
+            (segment.files.offset_index(), limits.offset_bytes()),
+            (segment.files.time_index(), limits.time_bytes()),
+        ] {
+            let index = disk.open_or_create(&path)?;
+            index.set_len(0)?;
+            index.set_len(size)?;
+        }
+        segment.activate(Indexes::new(base_offset), base_offset, now_ms)?;
         Ok(segment)
     }
 
@@ -312,25 +320,9 @@ impl Segment {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes the segment the active one, its index files as long as they may grow.
-    fn activate(
-        &self,
-        mut indexes: Indexes,
-        next_offset: Offset,
-        now_ms: i64,
-        limits: IndexLimits,
-    ) -> io::Result<()> {
+    /// Makes the segment the active one. Its index files are not preallocated again, which would dominate the start of many logs.
+    fn activate(&self, mut indexes: Indexes, next_offset: Offset, now_ms: i64) -> io::Result<()> {
         let file = self.log_file()?;
-        for (path, size) in [
-            (self.files.offset_index(), limits.offset_bytes()),
-            (self.files.time_index(), limits.time_bytes()),
-        ] {
-            let index = self.disk.open_or_create(&path)?;
-            if indexes.is_unwritten() {
-                index.set_len(0)?;
-            }
-            index.set_len(size.max(index.len()?))?;
-        }
         // What a scan has gathered would stay in memory, and be in each resume point. It can wait, as after an append.
         let _ = indexes.write_portions(&*self.disk, &self.files);
         let first_timestamp = self.first_timestamp()?;
@@ -430,12 +422,7 @@ impl Segment {
 
     /// Makes a sealed segment active again after a clean end: reads the newest index entries and the batches behind
     /// the last of them. Yields the offset after the last record; `None` where what it finds makes no sense.
-    pub(crate) fn reopen(
-        &self,
-        limits: IndexLimits,
-        interval: u32,
-        now_ms: i64,
-    ) -> io::Result<Option<Offset>> {
+    pub(crate) fn reopen(&self, interval: u32, now_ms: i64) -> io::Result<Option<Offset>> {
         let (size, base) = (self.size(), self.files.base_offset);
         let Some(mut indexes) = Indexes::load(&*self.disk, &self.files)? else {
             return Ok(None);
@@ -458,7 +445,7 @@ impl Segment {
                 }
             }
         }
-        self.activate(indexes, next_offset, now_ms, limits)?;
+        self.activate(indexes, next_offset, now_ms)?;
         Ok(Some(next_offset))
     }
 
@@ -509,7 +496,13 @@ impl Segment {
         }
         self.write().size = sound;
         self.set_aborted(aborted);
-        self.activate(indexes, next_offset, how.now_ms, how.limits)?;
+        for path in [self.files.offset_index(), self.files.time_index()] {
+            // It may be missing, or have entries of batches that are gone.
+            if indexes.is_unwritten() && if_there(self.disk.len(&path))? != Some(0) {
+                self.disk.write(&path, &[])?;
+            }
+        }
+        self.activate(indexes, next_offset, how.now_ms)?;
         Ok(Recovered {
             next_offset,
             cut: fault.map(|fault| (length - sound, fault)),
@@ -689,7 +682,6 @@ pub(crate) struct RollQuestion {
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RecoverHow {
     pub(crate) interval: u32,
-    pub(crate) limits: IndexLimits,
     pub(crate) now_ms: i64,
     pub(crate) checksums: Checksums,
     /// Clients were told of what is below: it is not cut off without a copy.
