@@ -9,10 +9,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The campaigns that judge the built binary from outside, by foreign clients or by faults.
-pub(crate) const JUDGES: [&str; 21] = [
+pub(crate) const JUDGES: [&str; 22] = [
     "conformance",
     "crash",
     "chaos",
+    "starvation",
     "operations",
     "scrub",
     "crowds",

@@ -38,6 +38,7 @@ const HELP: &str = "cargo xtask CHORE
                           [SUITE..] [--on one,one-tls,three,three-tls,own] [--only PREFIX..] [--again]
   crash [ARGS..]          kill -9 and power cuts under load; ARGS go to its `crash`
   chaos [ARGS..]          nodes, disks and links of a cluster fail under load; ARGS go to its `chaos`
+  starvation [ARGS..]     three nodes compete for the CPU for an hour; ARGS go to its `starvation`
   operations [ARGS..]     a cluster grows, moves, drains, loses disks and restarts under five client libraries, and is
                           killed meanwhile; ARGS go to its `operations`: [--only STEP] [--kills N] [--partitions N] [--jobs N]
   scrub [ARGS..]          sealed segments of running nodes are damaged, and repaired or reported; ARGS go to its `scrub`
@@ -94,7 +95,7 @@ const HELP: &str = "cargo xtask CHORE
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
 Campaigns (crash, chaos, operations, scrub, crowds, growth, differ, rolling, upgrade, exactly-once, smoke, scenarios, security,
-interop, files, mixed, move, zookeeper, mirror, import, console, registry, rest, systems, sql, conformance, sim, fuzz) note what
+starvation, interop, files, mixed, move, zookeeper, mirror, import, console, registry, rest, systems, sql, conformance, sim, fuzz) note what
 they found in campaigns/NAME.tsv.
 What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore

@@ -15,7 +15,7 @@ use wire::FileSource;
 
 use super::revocable::Access;
 use super::write_buffers::{Lease, Share, WriteBuffers};
-use super::{DiskFile, UNCACHED_ALIGNMENT as PAGE, write_directly};
+use super::{DiskFile, Shortage, UNCACHED_ALIGNMENT as PAGE, write_directly};
 use crate::locks::locked;
 
 /// Less than this goes through the page cache, from which one sync writes many files at once.
@@ -145,6 +145,13 @@ impl DeferringFile {
         self.is_listed.store(false, Ordering::SeqCst);
     }
 
+    /// Has the pool's writer see this file.
+    pub(super) fn list(&self) {
+        if !self.is_listed.load(Ordering::SeqCst) && !self.is_listed.swap(true, Ordering::SeqCst) {
+            self.buffers.list(self.me.clone());
+        }
+    }
+
     /// Takes an append into memory, whole or not at all.
     fn defer(&self, slices: &[IoSlice<'_>], position: u64) -> bool {
         let length: usize = slices.iter().map(|slice| slice.len()).sum();
@@ -196,6 +203,22 @@ impl DeferringFile {
 
     /// Writes deferred chunks to the file. After an error they stay deferred.
     pub(super) fn write_out(&self, extent: Extent) -> io::Result<()> {
+        match self.try_write_out(extent) {
+            Err(error) if Shortage::behind(&error) == Some(Shortage::Space) => {
+                let is_first = self.buffers.release_reserve();
+                self.try_write_out(Extent::All)?;
+                // The other files need the freed space before new appends take it.
+                if is_first {
+                    self.buffers.write_all()
+                } else {
+                    Ok(())
+                }
+            }
+            written => written,
+        }
+    }
+
+    fn try_write_out(&self, extent: Extent) -> io::Result<()> {
         if !self.has_deferred.load(Ordering::Acquire) {
             return Ok(());
         }
@@ -280,9 +303,7 @@ impl DiskFile for DeferringFile {
         if !self.defer(slices, position) {
             return self.write_all_at(slices, position);
         }
-        if !self.is_listed.load(Ordering::SeqCst) && !self.is_listed.swap(true, Ordering::SeqCst) {
-            self.buffers.list(self.me.clone());
-        }
+        self.list();
         Ok(())
     }
 
@@ -467,5 +488,50 @@ mod tests {
         disk.set_faults(SimFaults::default());
         file.write_deferred().unwrap();
         assert_eq!(disk.read(path).unwrap(), [7; 10_000]);
+    }
+
+    #[test]
+    fn a_file_that_could_not_be_written_is_written_the_next_time() {
+        let (disk, path) = (SimDisk::new(1), Path::new("/log"));
+        let (file, buffers) = open(&disk, path, 8, 4096);
+        file.append_deferred(&[IoSlice::new(&[7; 10_000])], 0).unwrap();
+        disk.set_faults(SimFaults {
+            write_errors: 1_000_000,
+            ..SimFaults::default()
+        });
+        assert!(buffers.write_all().is_err());
+        disk.set_faults(SimFaults::default());
+        buffers.write_all().unwrap();
+        assert_eq!(disk.len(path).unwrap(), 10_000);
+    }
+
+    /// Disk space that a simulated disk gets back when this is dropped.
+    #[derive(Debug)]
+    struct Reserved(SimDisk);
+
+    impl Drop for Reserved {
+        fn drop(&mut self) {
+            self.0.set_faults(SimFaults::default());
+        }
+    }
+
+    #[test]
+    fn deferred_bytes_get_the_reserved_space_of_a_disk_that_has_filled_up() {
+        let disk = SimDisk::new(1);
+        disk.create_dir_all(Path::new("/data")).unwrap();
+        let (one, buffers) = open(&disk, Path::new("/data/one"), 16, 4096);
+        let other = disk.open_or_create(Path::new("/data/other")).unwrap();
+        let other = DeferringFile::new(other, buffers.clone(), Arc::default());
+        buffers.hold_reserve(Reserved(disk.clone()));
+        let append = |file: &DeferringFile, at| file.append_deferred(&[IoSlice::new(&[7; 10_000])], at);
+        append(&one, 0).and(append(&other, 0)).unwrap();
+        disk.set_faults(SimFaults {
+            capacity: disk.used(),
+            ..SimFaults::default()
+        });
+        one.sync_data().unwrap();
+        assert_eq!(disk.len(Path::new("/data/other")).unwrap(), 10_000);
+        append(&one, 10_000).unwrap();
+        assert_eq!(disk.len(Path::new("/data/one")).unwrap(), 20_000);
     }
 }

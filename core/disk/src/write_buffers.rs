@@ -1,5 +1,6 @@
 //! The memory in which a log directory's deferred appends wait. Kafka has no counterpart.
 
+use std::fmt;
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, Weak};
@@ -21,7 +22,11 @@ pub struct WriteBuffers {
     pool: Mutex<Pool>,
     /// The chunks that have filled up since the last [`WriteBuffers::write_full`].
     filled: AtomicUsize,
+    reserve: Mutex<Option<Reserve>>,
 }
+
+/// Disk space that is freed by dropping it.
+type Reserve = Box<dyn fmt::Debug + Send>;
 
 #[derive(Debug, Default)]
 struct Pool {
@@ -67,6 +72,44 @@ impl WriteBuffers {
         }
     }
 
+    /// Keeps disk space for the deferred bytes, which have none allocated. If writing them fails for lack of space, `reserve` is
+    /// dropped to free it, and the limit falls to zero.
+    pub fn hold_reserve(&self, reserve: impl fmt::Debug + Send + 'static) {
+        *locked(&self.reserve) = Some(Box::new(reserve));
+    }
+
+    /// Whether that space is still held.
+    pub fn has_reserve(&self) -> bool {
+        locked(&self.reserve).is_some()
+    }
+
+    /// [`WriteBuffers::set_limit`], unless the reserve was released.
+    pub fn set_limit_if_reserved(&self, chunks: usize, chunk_bytes: usize) {
+        let reserve = locked(&self.reserve);
+        if reserve.is_some() {
+            self.set_limit(chunks, chunk_bytes);
+        }
+    }
+
+    /// Whether nothing is deferred.
+    pub fn is_empty(&self) -> bool {
+        locked(&self.pool).in_use == 0
+    }
+
+    /// Whether an append of this size would find chunks now; `None` if nothing is deferred.
+    pub fn has_room_for(&self, bytes: usize) -> Option<bool> {
+        let pool = locked(&self.pool);
+        (pool.in_use > 0).then(|| pool.in_use + bytes.div_ceil(pool.chunk_bytes.max(1)) <= pool.chunks_max)
+    }
+
+    /// Stops deferring, and frees the reserved space. Returns whether there was any.
+    pub fn release_reserve(&self) -> bool {
+        // Held until the space is free: a concurrent caller retries its write next.
+        let mut reserve = locked(&self.reserve);
+        locked(&self.pool).chunks_max = 0;
+        reserve.take().is_some()
+    }
+
     /// Whether [`WriteBuffers::write_full`] has enough to do.
     pub fn is_due(&self) -> bool {
         self.filled.load(Ordering::Relaxed) >= DUE_CHUNKS
@@ -87,7 +130,8 @@ impl WriteBuffers {
         let files = std::mem::take(&mut locked(&self.pool).files);
         let files: Vec<_> = files.iter().filter_map(Weak::upgrade).collect();
         files.iter().for_each(|file| file.unlist());
-        files.iter().try_for_each(|file| file.write_out(Extent::All))
+        let written = files.iter().try_for_each(|file| file.write_out(Extent::All));
+        written.inspect_err(|_| files.iter().for_each(|file| file.list()))
     }
 
     /// Chunks for so many bytes, or none if the pool lacks any of them.
@@ -123,8 +167,9 @@ impl Pool {
     fn take(&mut self) -> BytesMut {
         self.free.pop().unwrap_or_else(|| {
             let size = self.chunk_bytes;
+            // One allocation for all: each wastes a huge page on alignment, and memory that is never used is not resident.
             let mut slab = aligned_bytes(if size >= HUGE_FROM {
-                size.max(HUGE_PAGE)
+                (size * self.chunks_max).max(HUGE_PAGE)
             } else {
                 size
             });

@@ -141,6 +141,8 @@ pub struct Lifecycle {
     /// When the controller last accepted a heartbeat.
     accepted_ms: i64,
     unfenced_ms: Option<i64>,
+    /// When the first heartbeat since then failed, or found the broker fenced.
+    interrupted_ms: Option<i64>,
     /// The doubts that a controller accepted last, and when.
     doubted: Option<(Vec<PartitionKey>, i64)>,
     /// Directories that are online again, and may hold partitions without a leader.
@@ -159,14 +161,17 @@ impl Lifecycle {
             shutdown_since_ms: None,
             accepted_ms: now_ms,
             unfenced_ms: None,
+            interrupted_ms: None,
             doubted: None,
             returned: BTreeSet::new(),
         }
     }
 
-    /// Until when no controller fences the broker: one timeout after the last heartbeat was sent that found it unfenced.
+    /// Until when the broker assumes that it is unfenced: one timeout after the last heartbeat was sent that found it so. A
+    /// failed heartbeat ends that early, because a controller may take a broken connection for a dead process.
     pub fn session_end_ms(&self, session_timeout_ms: i64) -> Option<i64> {
-        Some(self.unfenced_ms?.saturating_add(session_timeout_ms))
+        let end_ms = self.unfenced_ms?.saturating_add(session_timeout_ms);
+        Some(end_ms.min(self.interrupted_ms.unwrap_or(i64::MAX)))
     }
 
     /// Takes the outcome of the previous command, and returns the next one.
@@ -327,6 +332,7 @@ impl Lifecycle {
         outcome: Outcome,
         broker: &impl BrokerState,
     ) -> Command {
+        self.interrupted_ms.get_or_insert(now_ms);
         let Outcome::Heartbeat {
             is_fenced,
             should_shut_down,
@@ -336,7 +342,7 @@ impl Lifecycle {
         };
         self.accepted_ms = now_ms;
         if !is_fenced {
-            self.unfenced_ms = Some(sent_ms);
+            (self.unfenced_ms, self.interrupted_ms) = (Some(sent_ms), None);
         }
         match (is_fenced && !broker.is_withdrawn()) || self.intent != Intent::Serve {
             _ if should_shut_down => Command::Exit(Exit::ShutDown),
@@ -420,6 +426,31 @@ mod tests {
 
     fn lifecycle() -> Lifecycle {
         Lifecycle::new(BrokerId(1), BrokerEpoch(0), 2_000, 0)
+    }
+
+    #[test]
+    fn a_session_ends_with_a_failed_heartbeat_and_resumes_with_an_accepted_one() {
+        let (image, broker) = (
+            image(DIRECTORY_ASSIGNMENT - 1, Vec::new()),
+            &mut Broker(Intent::Serve, DIR),
+        );
+        let accepted = |is_fenced| Outcome::Heartbeat {
+            is_fenced,
+            should_shut_down: false,
+        };
+        let mut lifecycle = lifecycle();
+        let rounds = [
+            (0, accepted(false)),
+            (1, Outcome::Failed),
+            (2, accepted(true)),
+            (3, accepted(false)),
+        ];
+        let ends = rounds.map(|(now_ms, outcome)| {
+            lifecycle.step(now_ms, Outcome::Done, &image, broker);
+            lifecycle.step(now_ms, outcome, &image, broker);
+            lifecycle.session_end_ms(9_000)
+        });
+        assert_eq!(ends, [9_000, 1, 1, 9_003].map(Some));
     }
 
     #[test]

@@ -110,6 +110,8 @@ plants! {
     MissDeletions = "miss-deletions",
     /// Below `min.insync.replicas`, a follower joins the ISR at the high watermark (KAFKA-19996).
     JoinBelowMinimum = "join-below-minimum",
+    /// A sync of the whole file system misses the appends that wait in memory.
+    SyncMissesDeferred = "sync-misses-deferred",
 }
 
 /// The planted bug, if there is one.

@@ -9,7 +9,9 @@ use std::process::ExitCode;
 
 use benchmarks::{bench, counts, crowds, growth};
 use clap::{Parser, Subcommand};
-use faults::{chaos, crash, exactly_once, mirror, operations, rolling, scenarios, scrub, zookeeper};
+use faults::{
+    chaos, crash, exactly_once, mirror, operations, rolling, scenarios, scrub, starvation, zookeeper,
+};
 use harness::{coordination, ensemble};
 use suites::{clients, dashboard, differ, files, import, interop, mixed, moving, security};
 
@@ -43,6 +45,8 @@ enum Command {
     Crash(crash::Options),
     /// The same for a cluster of three nodes, whose members and links fail under load.
     Chaos(chaos::Options),
+    /// Starve three nodes of CPU, and check that no broker is fenced.
+    Starvation(starvation::Options),
     /// Grow, move, drain, replace, lose a disk and restart under five client libraries; then kill each step in the middle.
     Operations(operations::Options),
     /// Damage sealed segments of running nodes, and check that they are repaired from a peer, or reported.
@@ -135,6 +139,7 @@ fn main() -> ExitCode {
         Command::Suites(options) => clients::run(&arguments.binary, &arguments.work, options),
         Command::Crash(options) => crash::run(&arguments.binary, &arguments.work, options),
         Command::Chaos(options) => chaos::run(&arguments.binary, &arguments.work, options),
+        Command::Starvation(options) => starvation::run(&arguments.binary, &arguments.work, options),
         Command::Operations(options) => operations::run(&arguments.binary, &arguments.work, options),
         Command::Scrub(options) => scrub::run(&arguments.binary, &arguments.work, options),
         Command::Crowds(options) => crowds::run(&arguments.binary, &arguments.work, options),

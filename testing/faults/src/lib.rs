@@ -11,4 +11,5 @@ mod power;
 pub mod rolling;
 pub mod scenarios;
 pub mod scrub;
+pub mod starvation;
 pub mod zookeeper;

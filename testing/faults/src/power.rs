@@ -5,8 +5,10 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::OnceLock;
 
 use anyhow::Result;
+use clap::ValueEnum;
 use harness::program::Printed as _;
 
 /// The call, from Python's standard library: no crate offers it without `unsafe`. The process is stopped in the same
@@ -24,7 +26,33 @@ const FILL: &str = "mkdir \"$0\" && cd \"$0\" || exit; [ $1 = 0 ] || fallocate -
     fallocate -l $size $i || size=$((size / 4)); i=$((i + 1)); done; rm -f left";
 const FILLER: &str = "filler";
 
-/// A mounted ext4 file system in a file.
+static FILE_SYSTEM: OnceLock<FileSystem> = OnceLock::new();
+
+/// The file system of the disks that a campaign creates.
+#[derive(Clone, Copy, Debug, Default, ValueEnum)]
+pub(crate) enum FileSystem {
+    #[default]
+    Ext4,
+    /// Needs xfsprogs.
+    Xfs,
+}
+
+impl FileSystem {
+    /// Chooses it for all images of this process. The first choice counts.
+    pub(crate) fn choose(self) {
+        FILE_SYSTEM.get_or_init(|| self);
+    }
+
+    /// The directory of a campaign's rounds, which are counted separately for each file system.
+    pub(crate) fn home_of(self, campaign: &str) -> String {
+        match self {
+            FileSystem::Ext4 => campaign.to_owned(),
+            FileSystem::Xfs => format!("{campaign}-xfs"),
+        }
+    }
+}
+
+/// A mounted file system in a file.
 pub(crate) struct Image {
     file: PathBuf,
     mount_point: PathBuf,
@@ -38,12 +66,17 @@ impl Image {
             mount_point: dir.join("mnt"),
         };
         std::fs::create_dir_all(&image.mount_point)?;
+        let (mkfs, force, mebibytes) = match FILE_SYSTEM.get().copied().unwrap_or_default() {
+            FileSystem::Ext4 => ("mkfs.ext4", "-F", mebibytes),
+            // It refuses anything smaller.
+            FileSystem::Xfs => ("mkfs.xfs", "-f", mebibytes.max(300)),
+        };
         Command::new("truncate")
             .arg(format!("-s{mebibytes}M"))
             .arg(&image.file)
             .printed()?;
-        Command::new("mkfs.ext4")
-            .args(["-q", "-F"])
+        Command::new(mkfs)
+            .args(["-q", force])
             .arg(&image.file)
             .printed()?;
         image.mount()?;

@@ -5,7 +5,7 @@ use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use super::Log;
-use crate::segment::WritePath;
+use crate::segment::{Segment, WritePath};
 
 /// So much goes through the page cache after a log is opened, so that small logs are never deferred.
 const CACHED_AT_FIRST: u64 = 256 << 10;
@@ -33,12 +33,7 @@ impl Log {
     /// so like a fetch this keeps later appends in the page cache for a while.
     pub fn forbid_deferral(&mut self) -> io::Result<()> {
         if self.deferral.has_deferred {
-            // Also in rolled and deleted segments: recovery would end the log at the first byte that is missing.
-            let unflushed = self
-                .segments_from(self.flushed_offset())
-                .map(|(_, segment)| segment);
-            let mut segments = self.retired.iter().map(|it| &it.segment).chain(unflushed);
-            segments.try_for_each(|segment| segment.write_deferred())?;
+            self.unflushed_segments().try_for_each(Segment::write_deferred)?;
         }
         (self.deferral.is_allowed, self.deferral.has_deferred) = (false, false);
         self.note_fetch();
@@ -59,6 +54,23 @@ impl Log {
         };
         let cached = cached.min(u64::from(self.config.segment_bytes) / 4);
         self.deferral.is_allowed && self.deferral.unread_bytes.load(Relaxed) > cached
+    }
+
+    /// Whether any bytes are deferred. An append that is not deferred too waits until they are written.
+    pub fn has_deferred(&self) -> bool {
+        self.deferral.has_deferred && self.unflushed_segments().any(Segment::has_deferred)
+    }
+
+    /// Also rolled and deleted ones: recovery would end the log at the first byte that is missing.
+    fn unflushed_segments(&self) -> impl Iterator<Item = &Segment> {
+        let current = self
+            .segments_from(self.flushed_offset())
+            .map(|(_, segment)| segment);
+        self.retired
+            .iter()
+            .map(|it| &it.segment)
+            .chain(current)
+            .map(|it| &**it)
     }
 
     /// Counts an append, and chooses its path.

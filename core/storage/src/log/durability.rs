@@ -12,6 +12,7 @@ use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
 use model::Offset;
+use planted::Plant;
 
 use super::aside::{Aside, ProducersTaken, WrittenChange, supersede};
 use super::resume::{PointTaken, ResumePoints};
@@ -52,7 +53,9 @@ impl Unsynced {
 
     /// Writes what [`Unsynced::sync`] would write before it syncs, for who is about to sync the whole file system instead.
     pub fn write(&self) -> io::Result<()> {
-        self.files.iter().try_for_each(|file| file.write_deferred())?;
+        if !Plant::SyncMissesDeferred.is_planted() {
+            self.files.iter().try_for_each(|file| file.write_deferred())?;
+        }
         self.aside.as_ref().map_or(Ok(()), |aside| aside.write())
     }
 

@@ -20,6 +20,11 @@ impl LogDir {
         is_elsewhere
     }
 
+    /// Whether a partition was found on another file system.
+    pub fn spans_file_systems(&self) -> bool {
+        self.spans_file_systems.load(Ordering::Acquire)
+    }
+
     /// Whether a path is a symbolic link whose target cannot be reached.
     pub fn is_broken_link(&self, path: &Path) -> bool {
         self.disk.is_link(path).unwrap_or(false) && !self.disk.exists(path).unwrap_or(false)

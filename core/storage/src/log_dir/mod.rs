@@ -14,7 +14,7 @@ mod meta_properties;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
 
 use model::{BrokerEpoch, TopicPartition, Uuid};
@@ -160,7 +160,7 @@ impl LogDir {
 
     /// Whether [`LogDir::sync_file_system`] can be relied on here.
     pub fn can_sync_file_system(&self) -> bool {
-        !self.spans_file_systems.load(Ordering::Acquire)
+        !self.spans_file_systems()
             && locked(&self.lock)
                 .as_ref()
                 .is_some_and(|lock| lock.reports_failures())

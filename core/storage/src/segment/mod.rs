@@ -267,6 +267,12 @@ impl Segment {
         open.map_or(Ok(()), |file| file.write_deferred())
     }
 
+    /// Whether some appends wait in memory.
+    pub(crate) fn has_deferred(&self) -> bool {
+        let open = locked(&self.handle).open_file();
+        open.is_some_and(|file| file.is_deferred_below(u64::MAX))
+    }
+
     /// Closes the `.log` file once no reader needs it.
     pub(crate) fn close_file(&self) {
         let mut ranges = locked(&self.ranges);
@@ -468,7 +474,11 @@ impl Segment {
             let step = scanner.step()?;
             let reached = |from: Offset| !matches!(&step, Step::Entry(entry) if entry.last_offset < from);
             if doubted_from.take_if(|from| reached(*from)).is_some() {
-                file.reload(position)?;
+                // Eviction would take the pages before the position too, which are not in doubt.
+                match step {
+                    Step::End => file.sync_data()?,
+                    Step::Entry(_) | Step::Broken(_) => file.reload(position)?,
+                }
                 length = file.len()?;
                 scanner.reread(position, length);
                 continue;
@@ -498,8 +508,9 @@ impl Segment {
         self.set_aborted(aborted);
         for path in [self.files.offset_index(), self.files.time_index()] {
             // It may be missing, or have entries of batches that are gone.
-            if indexes.is_unwritten() && if_there(self.disk.len(&path))? != Some(0) {
-                self.disk.write(&path, &[])?;
+            let index = self.disk.open_or_create(&path)?;
+            if indexes.is_unwritten() && !index.is_empty()? {
+                index.set_len(0)?;
             }
         }
         self.activate(indexes, next_offset, how.now_ms)?;

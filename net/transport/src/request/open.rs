@@ -79,11 +79,11 @@ pub(super) fn explained(error: RequestError, verdict: Option<&Verdict>) -> Reque
 }
 
 impl OpenOptions {
-    /// Connects to `host:port` and closes the connection, without sending anything.
-    pub async fn probe(&self, address: &str) -> Result<(), RequestError> {
+    /// Connects to `host:port` and closes the connection, without sending anything. Returns the address that accepted it.
+    pub async fn probe(&self, address: &str) -> Result<SocketAddr, RequestError> {
         let connected = self.connect(address).await;
         connected
-            .map(drop)
+            .and_then(|socket| socket.peer_addr().map_err(|error| error.to_string()))
             .map_err(|reason| RequestError::disconnected(&address.into(), reason))
     }
 

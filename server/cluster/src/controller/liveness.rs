@@ -5,6 +5,7 @@
 //! controller. A timeout is no evidence.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -30,8 +31,8 @@ const PAUSES_MS: [u64; 4] = [0, 10, 50, 200];
 struct Reach {
     epoch: BrokerEpoch,
     searches: u32,
-    /// A listener that has accepted a connection.
-    address: Option<String>,
+    /// A listener that has accepted a connection, and where: its name may have other addresses, which always refuse.
+    address: Option<(String, SocketAddr)>,
 }
 
 /// Watches the heartbeat connections of this controller.
@@ -75,8 +76,12 @@ impl Liveness {
             return;
         };
         if self.begins_search(broker) {
-            self.peers
-                .run(self.clone().search(id, epoch, self.addresses(broker)));
+            let mut addresses = self.addresses(broker);
+            if broker.fenced {
+                // Its listeners may still be closed, and a proxy in front of another one would be chosen for good.
+                addresses.truncate(1);
+            }
+            self.peers.run(self.clone().search(id, epoch, addresses));
         }
     }
 
@@ -100,29 +105,41 @@ impl Liveness {
             .is_some()
     }
 
-    /// The inter-broker listener, or all listeners where this controller is not configured with its name.
+    /// All listeners, the inter-broker one first. A dedicated controller may not know its name.
     fn addresses(&self, broker: &Broker) -> Vec<String> {
-        let named = broker.endpoint(&self.config.inter_broker_listener);
-        let endpoints = broker
-            .endpoints
-            .iter()
-            .filter(|it| named.is_none_or(|named| named.name == it.name));
+        let mut endpoints: Vec<_> = broker.endpoints.iter().collect();
+        endpoints.sort_by_key(|it| *it.name != *self.config.inter_broker_listener);
         let address = |it: &metadata::image::Endpoint| Address {
             host: it.host.to_string(),
             port: it.port,
         };
-        endpoints.map(|it| address(it).to_string()).collect()
+        endpoints.into_iter().map(|it| address(it).to_string()).collect()
     }
 
     /// Looks for an address that accepts connections.
     async fn search(self: Arc<Self>, id: BrokerId, epoch: BrokerEpoch, addresses: Vec<String>) {
-        for address in addresses {
-            if probe_options().probe(&address).await.is_ok() {
-                if let Some(reach) = self.brokers.lock().get_mut(&id).filter(|it| it.epoch == epoch) {
-                    reach.address = Some(address);
-                }
-                return;
+        let mut found = None;
+        for address in &addresses {
+            if let Ok(accepted) = probe_options().probe(address).await {
+                found = Some((address.clone(), accepted));
+                break;
             }
+        }
+        let mut brokers = self.brokers.lock();
+        let Some(reach) = brokers
+            .get_mut(&id)
+            .filter(|it| it.epoch == epoch && it.address.is_none())
+        else {
+            return;
+        };
+        reach.address = found;
+        if reach.address.is_none() && reach.searches == SEARCHES_MAX {
+            reach.searches += 1;
+            tracing::info!(
+                "cannot connect to broker {id} at {}; if its process dies, it is fenced only after \
+                 broker.session.timeout.ms",
+                addresses.join(" or ")
+            );
         }
     }
 
@@ -130,14 +147,11 @@ impl Liveness {
     async fn check(self: Arc<Self>, id: BrokerId, epoch: BrokerEpoch) {
         for pause_ms in PAUSES_MS {
             tokio::time::sleep(Duration::from_millis(pause_ms)).await;
-            let Some(address) = self.address_to_check(id, epoch) else {
+            let Some((listener, address)) = self.address_to_check(id, epoch) else {
                 return;
             };
-            if probe_options()
-                .probe(&address)
-                .await
-                .is_err_and(|it| it.is_connection_refused())
-            {
+            // The listener's name may have moved to another address.
+            if is_refused(&address.to_string()).await && is_refused(&listener).await {
                 // If the broker lives after all, the address must prove itself again.
                 self.brokers.lock().remove(&id);
                 return self.controller.broker_died(id, epoch);
@@ -145,8 +159,8 @@ impl Liveness {
         }
     }
 
-    fn address_to_check(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<String> {
-        let address = self
+    fn address_to_check(&self, id: BrokerId, epoch: BrokerEpoch) -> Option<(String, SocketAddr)> {
+        let (listener, address) = self
             .brokers
             .lock()
             .get(&id)
@@ -159,8 +173,14 @@ impl Liveness {
             .broker(id)
             .filter(|it| it.epoch == epoch && !it.fenced)?;
         // A listener can be removed from a running broker.
-        (self.controller.is_active() && self.addresses(broker).contains(&address)).then_some(address)
+        (self.controller.is_active() && self.addresses(broker).contains(&listener))
+            .then_some((listener, address))
     }
+}
+
+async fn is_refused(address: &str) -> bool {
+    let probed = probe_options().probe(address).await;
+    probed.is_err_and(|it| it.is_connection_refused())
 }
 
 fn probe_options() -> OpenOptions {

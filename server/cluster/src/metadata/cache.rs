@@ -22,7 +22,7 @@ pub struct MetadataCache {
     is_loaded: AtomicBool,
     topics_changed: AtomicI64,
     acls_changed: AtomicI64,
-    /// Until when no controller fences this broker, by the steady clock.
+    /// Until when this broker assumes that it is unfenced, by the steady clock.
     session_end_ms: AtomicI64,
     /// When each broker was last fenced without a controlled shutdown, by the steady clock.
     failed_ms: Mutex<BTreeMap<BrokerId, i64>>,

@@ -27,12 +27,20 @@ impl Ballast {
         if free < bytes {
             self.0 = None;
         } else if !self.is_held() && bytes >= BYTES_MIN && free >= reserved.saturating_mul(3) {
-            let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
-            let file = rustix::fs::open(dir, flags, Mode::WUSR).ok();
-            self.0 =
-                file.filter(|file| rustix::fs::fallocate(file, FallocateFlags::KEEP_SIZE, 0, bytes).is_ok());
+            self.0 = allocate_unnamed(dir, bytes).ok();
         }
     }
+}
+
+/// Takes disk space, until the descriptor is closed.
+pub(super) fn allocate_unnamed(dir: &Path, bytes: u64) -> std::io::Result<OwnedFd> {
+    let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
+    let file = rustix::fs::open(dir, flags, Mode::WUSR)?;
+    // A failed call keeps what it got, and XFS frees the blocks of a closed file only in the background.
+    rustix::fs::fallocate(&file, FallocateFlags::KEEP_SIZE, 0, bytes).inspect_err(|_| {
+        let _ = rustix::fs::ftruncate(&file, 0);
+    })?;
+    Ok(file)
 }
 
 #[cfg(test)]

@@ -45,6 +45,8 @@ struct DirLoad<'a> {
     checkpoints: Checkpoints,
     image: &'a Image,
     node: &'a NodeConfig,
+    /// Parsing a topic's settings costs about as much as opening a small log.
+    configs: Mutex<BTreeMap<Uuid, Arc<TopicConfig>>>,
     now_ms: i64,
     journal: JournalContent,
     /// Whether something of it is not where it belongs.
@@ -215,6 +217,7 @@ fn load_dir(
         checkpoints,
         image: &open.image,
         node: &open.config,
+        configs: Mutex::default(),
         now_ms: now_ms(),
         descriptors: open.descriptors,
         refused: AtomicUsize::new(0),
@@ -367,7 +370,8 @@ impl DirLoad<'_> {
 
     fn open(&self, folder: &PartitionFolder, key: &JournalKey) -> Hosted {
         let (partition, topic_id) = (&folder.topic_partition, key.topic_id);
-        let config = topic_config(self.image, self.node, &partition.topic);
+        let parse = || topic_config(self.image, self.node, &partition.topic);
+        let config = self.configs.lock().entry(topic_id).or_insert_with(parse).clone();
         let log = match self.open_log(folder, key, &config) {
             Ok(log) => log,
             // One bad log does not keep the others from being served. It is half repaired, perhaps.

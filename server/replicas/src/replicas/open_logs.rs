@@ -48,7 +48,7 @@ impl OpenLogs {
         self.count.load(Ordering::Relaxed) >= self.limit
     }
 
-    /// Closes those of the oldest that are flushed after `prepare`. The others go to the back.
+    /// Closes those of the oldest that are flushed after `prepare`. The others go to the back, of the directory that has them now.
     fn close_oldest(&self, count: usize, prepare: impl FnOnce(&[Arc<HostedPartition>])) {
         let mut oldest: Vec<_> = {
             let mut queue = self.queue.lock();
@@ -58,8 +58,15 @@ impl OpenLogs {
         prepare(&oldest);
         let taken = oldest.len();
         oldest.retain(|partition| !partition.close_file());
-        self.count.fetch_sub(taken - oldest.len(), Ordering::Relaxed);
-        self.queue.lock().extend(oldest);
+        for partition in oldest {
+            partition.dir().open_logs.push(&partition);
+        }
+        self.count.fetch_sub(taken, Ordering::Relaxed);
+    }
+
+    fn push(&self, partition: &Arc<HostedPartition>) {
+        self.count.fetch_add(1, Ordering::Relaxed);
+        self.queue.lock().push_back(partition.clone());
     }
 }
 
@@ -102,9 +109,7 @@ impl HostedPartition {
     /// Counts its file as open, after an append.
     pub(super) fn note_open(self: &Arc<Self>) {
         if !self.is_open.load(Ordering::Acquire) && !self.is_open.swap(true, Ordering::AcqRel) {
-            let open_logs = &self.dir().open_logs;
-            open_logs.count.fetch_add(1, Ordering::Relaxed);
-            open_logs.queue.lock().push_back(self.clone());
+            self.dir().open_logs.push(self);
         }
     }
 

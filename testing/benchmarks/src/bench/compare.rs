@@ -66,6 +66,11 @@ pub(super) fn has_row(name: &str) -> bool {
         || [LATENCY, FAILOVER, DISK].contains(&name)
 }
 
+/// Whether an earlier build takes a row too. The longest ones would make the run exceed half an hour.
+pub(super) fn has_previous(name: &str) -> bool {
+    has_row(name) && ![FAILOVER, DISK].contains(&name) && !name.ends_with("-6g")
+}
+
 /// The page.
 pub(super) fn page(results: &Results) -> String {
     let one = |figure| PRODUCERS.map(|(row, _, name)| (name, row, figure)).to_vec();

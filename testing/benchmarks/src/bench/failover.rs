@@ -24,7 +24,7 @@ pub(super) fn kills(bench: &Bench, subject: Subject) -> Result<Figures> {
     let kills = if subject == Subject::GracchusDurable {
         10
     } else {
-        2
+        1
     };
     let mut session = Session::new(bench, subject.start_three(bench)?);
     let pauses = (0..kills).map(|round| kill(&mut session, round));

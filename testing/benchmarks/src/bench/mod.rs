@@ -130,7 +130,12 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         previous: options.previous.clone(),
         tools: options.tools.clone(),
         home: work.canonicalize()?.join("bench"),
-        attempts_max: if options.quick { 1 } else { ATTEMPTS_MAX },
+        // The page takes medians instead, so that its run has a fixed length.
+        attempts_max: if options.quick || options.compare.is_some() {
+            1
+        } else {
+            ATTEMPTS_MAX
+        },
         gigabytes: options.gigabytes,
         is_quick: options.quick,
         stock: large::Stock::default(),

@@ -554,9 +554,7 @@ impl Row {
     pub(super) fn concerns(&self, subject: Subject) -> bool {
         match subject.successor() {
             // Other rows may need what an earlier build lacks.
-            Some(current) => {
-                self.who.contains(&current) && compare::has_row(self.name) && self.name != "disk"
-            }
+            Some(current) => self.who.contains(&current) && compare::has_previous(self.name),
             None => self.who.contains(&subject),
         }
     }

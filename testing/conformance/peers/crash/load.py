@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Load that remembers what the broker promised: load.py BOOTSTRAP DIR TOPIC PARTITIONS REMADE PARTITIONS
 
-Two idempotent producers (acks=all) write numbered records to every partition, and a consumer group reads and commits
-synchronously. Appends to DIR/acks.tsv (partition, offset, value) what was acknowledged, and to DIR/commits.tsv
+Two idempotent producers (acks=all) write numbered records to every partition, and a consumer group reads the even ones
+and commits synchronously. Appends to DIR/acks.tsv (partition, offset, value) what was acknowledged, and to DIR/commits.tsv
 (partition, offset) what was committed. Another client makes the topic REMADE, writes to it and deletes it, over and
 over; each value begins with the number of its incarnation. Appends to DIR/remade.tsv `made N`, `acknowledged PARTITION
 OFFSET VALUE`, `deleting N` (before it asks) and `deleted N`. Goes on through any number of broker crashes until its
@@ -68,7 +68,12 @@ def consume():
         "group.id": GROUP, "enable.auto.commit": False, "auto.offset.reset": "earliest", "session.timeout.ms": 6000,
         "heartbeat.interval.ms": 500, "topic.metadata.refresh.interval.ms": 1000,
     })
-    consumer.subscribe([TOPIC])
+
+    def assign_even(_, partitions):
+        """The broker keeps the appends of an unread partition in memory, which a crash must not lose either."""
+        consumer.assign([it for it in partitions if it.partition % 2 == 0])
+
+    consumer.subscribe([TOPIC], on_assign=assign_even)
     while not stopping.is_set():
         got = consumer.consume(500, 0.1)
         if any(m.error() is None for m in got):

@@ -28,6 +28,7 @@ use harness::random::Random;
 use harness::replicas;
 use harness::time::now_ms;
 
+use crate::power::FileSystem;
 use clocks::Clocks;
 use cluster::{Cluster, HEARTBEAT_MS, SESSION_MS};
 use faults::Kind;
@@ -85,6 +86,9 @@ pub struct Options {
     /// Chooses what fails, and when.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// The file system of the disks that lose power or fill up.
+    #[arg(long, value_enum, default_value_t)]
+    file_system: FileSystem,
     /// Forget what earlier runs of this binary found.
     #[arg(long)]
     restart: bool,
@@ -115,7 +119,8 @@ const FAILOVER_MAX_MS: u64 = 2000;
 /// Runs the campaign; `true` when every round kept every promise and each negative control was seen to break one.
 pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     std::fs::create_dir_all(work)?;
-    let home = work.canonicalize()?.join("chaos");
+    options.file_system.choose();
+    let home = work.canonicalize()?.join(options.file_system.home_of("chaos"));
     std::fs::create_dir_all(&home)?;
     let ledger = Ledger::open(&home.join("ledger.tsv"), binary, options.restart)?;
     // Another run of the same seed should not repeat what the one before did.

@@ -26,7 +26,7 @@ use harness::random::Random;
 use harness::thinned::{self, Thinned};
 use rustix::process::Signal;
 
-use crate::power::Image;
+use crate::power::{FileSystem, Image};
 use damage::{DAMAGES, Damage};
 use history::History;
 use ledger::Ledger;
@@ -68,6 +68,9 @@ pub struct Options {
     /// Moves the moments at which the broker dies.
     #[arg(long, default_value_t = 1)]
     seed: u64,
+    /// The file system of the disks that lose power or fill up.
+    #[arg(long, value_enum, default_value_t)]
+    file_system: FileSystem,
     /// Forget what earlier runs of this binary found.
     #[arg(long)]
     restart: bool,
@@ -76,7 +79,8 @@ pub struct Options {
 /// Runs the campaign; `true` when every round kept every promise and the negative control was seen to lose.
 pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     std::fs::create_dir_all(work)?;
-    let home = work.canonicalize()?.join("crash");
+    options.file_system.choose();
+    let home = work.canonicalize()?.join(options.file_system.home_of("crash"));
     std::fs::create_dir_all(&home)?;
     let mut campaign = Campaign {
         binary,
@@ -109,6 +113,22 @@ fn shares(rounds: u32) -> impl Iterator<Item = (usize, u32)> {
 
 fn of_topic(partitions: usize) -> String {
     format!("num.partitions={partitions}")
+}
+
+/// With few partitions, segments are so small that the appends to an unread one are soon deferred.
+fn of_segments(partitions: usize, otherwise_mebibytes: u32) -> String {
+    let [_, few] = PARTITIONS;
+    let mebibytes = if partitions == few { 1 } else { otherwise_mebibytes };
+    format!("log.segment.bytes={}", mebibytes << 20)
+}
+
+/// Whether the last recovery found records in the journal alone. A kill keeps the page cache, so those were deferred.
+fn has_replayed(node: &Node) -> Result<bool> {
+    let log = std::fs::read_to_string(node.log())?;
+    let last = log
+        .lines()
+        .rfind(|line| line.contains("unclean shutdown: recovered"));
+    Ok(last.is_some_and(|line| !line.contains("replayed 0 bytes")))
 }
 
 /// A node under load, and what was seen of it before.
@@ -242,7 +262,7 @@ impl Campaign<'_> {
         let dir = fresh_dir(&self.home.join("kill"))?;
         let settings = [
             &*of_topic(partitions),
-            "log.segment.bytes=4194304",
+            &of_segments(partitions, 4),
             thinned::SETTINGS,
         ];
         let data = dir.join("data");
@@ -254,6 +274,9 @@ impl Campaign<'_> {
             run.loaded.node.kill()?;
             run.hold()?;
             run.revive(&mut self.ledger, "kill", run.leftovers())?;
+            if has_replayed(&run.loaded.node)? {
+                self.ledger.note("kill-with-deferred-appends", &[])?;
+            }
         }
         record(&mut self.ledger, "kill-final", run.finish(rounds))?;
         run.loaded.node.stop()?;
@@ -276,7 +299,11 @@ impl Campaign<'_> {
             self.binary,
             &dir,
             &data,
-            &[&of_topic(partitions), thinned::SETTINGS],
+            &[
+                &of_topic(partitions),
+                &of_segments(partitions, 1024),
+                thinned::SETTINGS,
+            ],
         )?;
         let mut run = Thinning::start(node, dir, data, partitions)?;
         for round in 0..rounds {

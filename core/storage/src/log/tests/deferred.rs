@@ -36,9 +36,20 @@ fn a_fetch_sends_the_next_appends_through_the_page_cache() {
     let disk = SimDisk::new(1);
     let (_dir, mut log) = deferring(&disk);
     assert_eq!(contents(&log).len(), 8);
+    assert!(log.has_deferred() && log.is_deferring());
     log.note_fetch();
+    assert!(log.has_deferred() && !log.is_deferring());
     append(&mut log, &batch(&["cached"]));
+    assert!(!log.has_deferred());
     assert_eq!(stored_bytes(&disk, &log), log.size());
+}
+
+#[test]
+fn the_deferred_bytes_of_a_rolled_segment_are_known() {
+    let disk = SimDisk::new(1);
+    let (_dir, mut log) = deferring(&disk);
+    log.roll_to(Offset(8), NOW).unwrap();
+    assert!(stored_bytes(&disk, &log) < log.size() && log.has_deferred());
 }
 
 #[test]

@@ -51,11 +51,32 @@ fn rule_94_only_what_the_recovery_point_does_not_cover_is_read() {
         );
         assert_eq!(contents(&log), expected);
         assert_eq!(log.synced_offset(), Offset(point));
-        assert!(
-            log.dirty().is_some(),
-            "the names in the folder may not be durable"
-        );
+        assert_eq!(log.dirty().is_some(), point < end);
     }
+}
+
+#[test]
+fn the_names_of_an_idle_log_are_durable_after_recovery_without_another_sync() {
+    for seed in 0..32 {
+        let disk = SimDisk::new(seed);
+        let (_, end) = left(&disk);
+        let unsynced = path("gracchus-new");
+        disk.write(&unsynced, b"").unwrap();
+        disk.restart();
+        assert!(reopen(&disk, small(), Shutdown::Unclean, end).0.dirty().is_none());
+        disk.crash();
+        assert!(disk.exists(&unsynced).unwrap(), "seed {seed}");
+    }
+}
+
+#[test]
+fn a_snapshot_that_recovery_removes_leaves_the_log_dirty() {
+    let disk = SimDisk::new(1);
+    let (_, end) = left(&disk);
+    disk.replace(&path(&format!("{:020}.snapshot", end + 1)), b"")
+        .unwrap();
+    disk.restart();
+    assert!(reopen(&disk, small(), Shutdown::Unclean, end).0.dirty().is_some());
 }
 
 #[test]

@@ -437,8 +437,11 @@ impl Append {
     ) -> Option<Result<JudgedBatches, AppendError>> {
         if self.unpacked_max == usize::MAX {
             partition.make_room();
-        } else if partition.is_held() || partition.needs_room() {
-            // It changes directories, or other logs must be synced and closed first: a request handler waits for that.
+        } else if partition.is_held()
+            || partition.needs_room()
+            || partition.waits_for_deferred(self.acks, records.len())
+        {
+            // It changes directories, or the disk must take something else first: a request handler waits for that.
             return None;
         }
         let judged = JudgedBatches::judge_within(records, &config.log, self.now_ms, self.unpacked_max);

@@ -439,6 +439,37 @@ mod tests {
     }
 
     #[test]
+    fn a_broker_that_has_just_failed_is_listed_last_and_never_as_the_controller() {
+        let mut image = Image::default();
+        for (broker_id, fenced) in [(1, true), (2, true), (3, false)] {
+            let record = RegisterBrokerRecord {
+                broker_id,
+                fenced,
+                end_points: vec![BrokerEndpoint {
+                    name: "L".into(),
+                    ..BrokerEndpoint::default()
+                }],
+                ..RegisterBrokerRecord::default()
+            };
+            image.apply(&record.into(), &mut Delta::default()).unwrap();
+        }
+        let question = Question {
+            version: 12,
+            listener: "L".to_owned(),
+            cluster_id: "cluster".into(),
+            rights: Rights::all(),
+            auto_create: false,
+            still_listed: vec![BrokerId(1), BrokerId(3)],
+            request: Request::default(),
+        };
+        let Reply::Now(response) = question.reply(Arc::new(image)) else {
+            panic!("a cluster without topics is described inline");
+        };
+        let listed = Vec::from_iter(response.brokers.iter().map(|broker| broker.node_id));
+        assert_eq!((listed, response.controller_id), (vec![3, 1], 3));
+    }
+
+    #[test]
     fn clients_are_never_told_that_there_is_no_broker() {
         let mut image = Image::default();
         let told = [(1, true), (2, true), (3, false)].map(|(broker_id, fenced)| {
