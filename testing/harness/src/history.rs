@@ -228,7 +228,16 @@ impl Told {
         pauses.flatten().collect()
     }
 
-    /// The same for the time without a record that was read.
+    /// The same among the pauses that began before `until_ms`.
+    pub fn pauses_between(&self, ms: u64, until_ms: u64) -> Vec<(u64, u64)> {
+        let pauses = self.keys.iter().map(|key| {
+            let last = key.acked_ms.partition_point(|at| *at < until_ms);
+            longest_pause(key.acked_ms.get(..=last).unwrap_or(&key.acked_ms), ms)
+        });
+        pauses.flatten().collect()
+    }
+
+    /// Like [`Told::pauses_since`], for the time without a record that was read.
     pub fn read_pauses_since(&self, ms: u64) -> Vec<(u64, u64)> {
         let pauses = self.keys.iter().map(|key| longest_pause(&key.polled_ms, ms));
         pauses.flatten().collect()
@@ -594,6 +603,8 @@ mod tests {
         let told = told("acked 10 0 0 a.0\n acked 500 0 1 b.0\n acked 520 0 2 a.6");
         assert_eq!(told.pauses_since(0), [(10, 500)]);
         assert_eq!(told.pauses_since(501), [(500, 520)]);
+        assert_eq!(told.pauses_between(0, 11), [(10, 500)]);
+        assert_eq!(told.pauses_between(501, 500), []);
         assert_eq!(told.read_pauses_since(0), []);
         assert_eq!(told.silent_since(520), [0; 0]);
         assert_eq!(told.silent_since(521), [0]);

@@ -280,7 +280,9 @@ impl Job<'_> {
             .controller_began_ms(&logged, now_ms())?
             .unwrap_or(0)
             .max(start_ms - HEARTBEAT_MS);
-        let resumed_ms = pauses.iter().map(|(_, to)| *to).max();
+        // After a fast failover, the longest pause may be a later one between two records of the calm load.
+        let waits = load.told.pauses_between(start_ms, heard_ms + SESSION_MS);
+        let resumed_ms = waits.iter().map(|(_, to)| *to).max();
         let failover = resumed_ms.and_then(|ms| failover_ms(heard_ms + SESSION_MS, ms, mended_ms));
         let round = Round {
             kind: kind.name().to_owned(),
