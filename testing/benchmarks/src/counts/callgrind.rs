@@ -117,7 +117,7 @@ fn parse(dump: &str) -> Result<Option<Cost>> {
             .with_context(|| format!("{event} in {totals:?}"))
     };
     let system_calls_at = events.split_whitespace().position(|name| name == "sysCount");
-    let (mut allocations, mut clock_reads) = (0.0, 0.0);
+    let (mut allocations, mut artefacts) = (0.0, 0.0);
     let (mut function, mut callee, mut is_call) = ("", "", false);
     for line in dump.lines() {
         if let Some(name) = line.strip_prefix("fn=") {
@@ -131,16 +131,17 @@ fn parse(dump: &str) -> Result<Option<Cost>> {
                 allocations += number(calls.split_whitespace().next())?;
             }
         } else if line.starts_with(|first: char| first.is_ascii_digit()) && !std::mem::take(&mut is_call) {
-            // Valgrind hides the page by which a clock is read without a system call.
-            if function.starts_with("clock_gettime") {
+            // Valgrind hides the page by which a clock is read without a system call. It also charges other threads' calls
+            // to a long copy that they interrupt.
+            if function.starts_with("clock_gettime") || function.starts_with("__memcpy") {
                 let column = system_calls_at.and_then(|at| line.split_whitespace().nth(at + 1));
-                clock_reads += number(column)?;
+                artefacts += number(column)?;
             }
         }
     }
     Ok(Some(Cost {
         instructions: total("Ir")?,
-        system_calls: total("sysCount")? - clock_reads,
+        system_calls: total("sysCount")? - artefacts,
         allocations,
     }))
 }

@@ -74,10 +74,30 @@ pub(super) fn named(pid: u32, name: &str) -> Result<Pid> {
 
 /// Runs `work` while one thread is stopped. It has to be asleep, or it would keep valgrind's lock from the others.
 pub(super) fn holding<T>(thread: Pid, work: impl FnOnce() -> Result<T>) -> Result<T> {
-    ptrace::seize(thread, Options::empty()).context("cannot trace the broker's thread")?;
-    ptrace::interrupt(thread)?;
-    waitpid(thread, Some(WaitPidFlag::__WALL))?;
+    stop(thread)?;
     let done = work();
     ptrace::detach(thread, None)?;
     done
+}
+
+/// The same for a thread that a timer wakes, so that it may be running when it is stopped.
+pub(super) fn holding_between_ticks<T>(pid: u32, thread: Pid, work: impl FnOnce() -> Result<T>) -> Result<T> {
+    loop {
+        wait_until_idle(pid)?;
+        stop(thread)?;
+        let call = fs::read_to_string(format!("/proc/{pid}/task/{thread}/syscall"))?;
+        if call.starts_with(&format!("{} ", nix::libc::SYS_futex)) {
+            let done = work();
+            ptrace::detach(thread, None)?;
+            return done;
+        }
+        ptrace::detach(thread, None)?;
+    }
+}
+
+fn stop(thread: Pid) -> Result<()> {
+    ptrace::seize(thread, Options::empty()).context("cannot trace the broker's thread")?;
+    ptrace::interrupt(thread)?;
+    waitpid(thread, Some(WaitPidFlag::__WALL))?;
+    Ok(())
 }

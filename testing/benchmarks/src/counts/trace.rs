@@ -13,12 +13,14 @@ use harness::requests;
 use nix::unistd::Pid;
 
 use super::messages::{self, Fetch};
-use super::threads::{self, holding, wait_until_idle, waking};
+use super::threads::{self, holding, holding_between_ticks, wait_until_idle, waking};
 
 /// The longest that an answer takes, under callgrind on a busy machine.
 const ANSWER_MAX: Duration = Duration::from_secs(60);
 /// A request is sent in pieces that the loopback delivers whole, so that it always takes the same reads.
 const PIECE: usize = 24 * KIB;
+/// A batch of this size is synced in its segment, not through the journal.
+const UNJOURNALED: usize = 1000 * KIB;
 const GROUP: &str = "counted";
 const KIB: usize = 1024;
 
@@ -226,6 +228,16 @@ impl Trace {
     pub(super) fn replay(&mut self, row: &Row, times: usize) -> Result<()> {
         for _ in 0..times {
             match row.kind {
+                // Otherwise the clock decides whether the syncer or the log writer writes the deferred bytes.
+                Kind::Produce {
+                    partitions,
+                    acks: -1,
+                    bytes: UNJOURNALED..,
+                    ..
+                } => {
+                    let writer = threads::named(self.pid, "log-writer")?;
+                    holding_between_ticks(self.pid, writer, || self.produce(partitions))?;
+                }
                 Kind::Produce { partitions, .. } => self.produce(partitions)?,
                 Kind::Fetch { bytes } => {
                     self.ask()?;
