@@ -68,7 +68,10 @@ pub(super) fn has_row(name: &str) -> bool {
 
 /// Whether an earlier build takes a row too. The longest ones would make the run exceed half an hour.
 pub(super) fn has_previous(name: &str) -> bool {
-    has_row(name) && ![FAILOVER, DISK].contains(&name) && !name.ends_with("-6g")
+    has_row(name)
+        && ![FAILOVER, DISK].contains(&name)
+        && !name.ends_with("-6g")
+        && !name.starts_with("three-")
 }
 
 /// The page.

@@ -193,7 +193,7 @@ fn measure(bench: &Bench, options: &Options, ledger: &mut Ledger) -> Result<bool
             let left: Vec<&Row> = rows
                 .iter()
                 .copied()
-                .filter(|row| row.concerns(*subject) && repetition <= row.repetitions_max())
+                .filter(|row| row.concerns(*subject) && repetition <= row.repetitions_max(*subject))
                 .filter(|row| !ledger.has(row.name, *subject, repetition, subject.refuses(row)))
                 .collect();
             if left.is_empty() {

@@ -301,7 +301,7 @@ pub(super) const ROWS: &[Row] = &[
         name: "latency-1000",
         title: "200 B at 1,000 records/s, acks=all, no linger, one partition; open loop",
         work: Work::Latency(Latency {
-            records: 10_000,
+            records: 5_000,
             rate: 1_000,
             size: 200,
         }),
@@ -560,8 +560,9 @@ impl Row {
     }
 
     /// What takes minutes or cannot vary is done once.
-    pub(super) fn repetitions_max(&self) -> u32 {
+    pub(super) fn repetitions_max(&self, subject: Subject) -> u32 {
         match self.name {
+            "failover" if subject == Subject::Kafka => 1,
             "retention" | "compaction" | "start-10000" | "start-100000" | "replicas-30000" => 1,
             "idle" | "kill" | "memory" => 3,
             _ => u32::MAX,

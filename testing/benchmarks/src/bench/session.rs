@@ -16,7 +16,7 @@ use super::rows::{ALL_BATCH_64K, Latency, Produce, Row, Work};
 use super::subject::Running;
 
 /// Deleted files are off the disk after so long.
-const DELETED_AFTER: Duration = Duration::from_millis(1_500);
+const DELETED_AFTER: Duration = Duration::from_millis(600);
 const WARM_UP_SLICE: u64 = 3_000_000;
 const GB: f64 = 1e9;
 const MILLION: f64 = 1e6;
@@ -100,7 +100,8 @@ impl Session<'_> {
             partitions,
             settings,
         )?;
-        thread::sleep(Duration::from_millis(500));
+        // The replicas are created after the response.
+        thread::sleep(Duration::from_millis(if partitions > 10 { 500 } else { 250 }));
         Ok(())
     }
 

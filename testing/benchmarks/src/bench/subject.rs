@@ -27,7 +27,7 @@ const TANSU: &str = harness::peer!("/tansu");
 /// The longest start of a peer.
 const START_MAX: Duration = Duration::from_secs(60);
 /// Deleted topics leave the disk before the next row.
-const SOON_DELETED: &str = "log.segment.delete.delay.ms=1000";
+const SOON_DELETED: &str = "log.segment.delete.delay.ms=100";
 
 /// Three replicas, of which two must be in the ISR.
 const REPLICATED: [&str; 3] = [
