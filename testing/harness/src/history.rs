@@ -39,6 +39,8 @@ pub enum Anomaly {
     NotInSync,
     /// A node ended by itself.
     Ended,
+    /// A running broker was fenced as dead.
+    FalseDeath,
     /// A node does not serve after all was mended.
     NotServing,
     /// Not everything can be read after all was mended.

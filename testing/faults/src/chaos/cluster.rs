@@ -185,6 +185,18 @@ impl Cluster {
         Ok(latest)
     }
 
+    /// The lines that fence a broker as dead, after so much was logged.
+    pub(crate) fn deaths_since(&self, logged: &[usize]) -> Result<Vec<String>> {
+        let mut deaths = Vec::new();
+        for (node, logged) in self.nodes.iter().zip(logged) {
+            let log = std::fs::read(node.log())?;
+            let log = String::from_utf8_lossy(log.get(*logged..).unwrap_or_default());
+            let lines = log.lines().filter(|line| line.contains("(fast.failover.enable)"));
+            deaths.extend(lines.map(str::to_owned));
+        }
+        Ok(deaths)
+    }
+
     /// Undoes all that failed, and waits until every node serves. Tells of nodes that ended by themselves.
     pub(crate) fn mend(&mut self) -> Result<Vec<Broken>> {
         self.network.heal()?;

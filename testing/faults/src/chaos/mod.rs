@@ -274,6 +274,15 @@ impl Job<'_> {
                 what: format!("{why:#}"),
             }],
         });
+        if matches!(kind, Kind::Cut | Kind::Pause | Kind::SlowDisk | Kind::Clock) {
+            let anomaly = Anomaly::FalseDeath;
+            broken.extend(
+                cluster
+                    .deaths_since(&logged)?
+                    .into_iter()
+                    .map(|what| Broken { anomaly, what }),
+            );
+        }
         let pauses = load.told.pauses_since(start_ms);
         // Who was killed may have been silent since its last heartbeat; another controller begins to count when it begins.
         let heard_ms = cluster
