@@ -169,10 +169,15 @@ fn a_drain_that_crawls_names_the_throttle_that_was_forgotten() {
     let mut drain = begin(&["broker", "drain", "3", "-b", &cluster.servers]);
     let said = BufReader::new(drain.stderr.take().unwrap()).lines();
     let throttle = "leader.replication.throttled.rate=1 on broker 3;";
-    let is_named = said.take(20).any(|line| line.unwrap().contains(throttle));
+    let mut others = Vec::new();
+    let mut lines = said
+        .take(20)
+        .map(Result::unwrap)
+        .inspect(|it| others.push(it.clone()));
+    let is_named = lines.any(|line| line.contains(throttle));
     let _ = drain.kill();
     drain.wait().unwrap();
-    assert!(is_named);
+    assert!(is_named, "{others:#?}");
 }
 
 #[test]
