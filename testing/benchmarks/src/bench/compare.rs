@@ -45,10 +45,11 @@ const PRODUCERS: [(&str, &str, &str); 8] = [
     ),
     ("produce-6g", "three-6g", "Pipelined, 1 KiB, 6 GB written"),
 ];
-const CONSUMERS: [(&str, &str); 3] = [
+const CONSUMERS: [(&str, &str); 4] = [
     ("tail-1", "One consumer at the tail"),
     ("tail-10", "Ten consumers at the tail, together"),
     ("consume-cold", "A backlog on disk"),
+    ("produce-1k-all", "A backlog that was just produced"),
 ];
 const LATENCY: &str = "latency-1000";
 const FAILOVER: &str = "failover";
@@ -92,7 +93,7 @@ pub(super) fn page(results: &Results) -> String {
             FAILOVER,
             "pause s, active controller",
         ),
-        ("Longest", FAILOVER, "longest pause s"),
+        ("Longest of a repetition", FAILOVER, "longest pause s"),
         ("Kills per repetition", FAILOVER, "kills"),
     ];
     let memory = [
@@ -208,7 +209,8 @@ mod tests {
     #[test]
     fn every_row_of_the_page_exists() {
         let count = ROWS.iter().filter(|row| has_row(row.name)).count();
-        assert_eq!(count, 2 * PRODUCERS.len() + CONSUMERS.len() + 3);
+        // One row is both a producer and a consumer.
+        assert_eq!(count, 2 * PRODUCERS.len() + CONSUMERS.len() - 1 + 3);
     }
 
     #[test]

@@ -1,11 +1,13 @@
 //! One broker that runs, and the loads it is given.
 
 use std::cell::Cell;
+use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use anyhow::{Context as _, Result, bail};
+use anyhow::{Context as _, Result, bail, ensure};
+use harness::time::wait_until;
 use serde_json::Value;
 
 use super::Bench;
@@ -15,8 +17,11 @@ use super::process::{children_cpu, loopback_bytes, tree_cpu, tree_resident_mb};
 use super::rows::{ALL_BATCH_64K, Latency, Produce, Row, Work};
 use super::subject::Running;
 
-/// Deleted files are off the disk after so long.
-const DELETED_AFTER: Duration = Duration::from_millis(600);
+const DELETION_MAX: Duration = Duration::from_secs(60);
+/// The file system frees the blocks of deleted files in the background.
+const SETTLED_AFTER: Duration = Duration::from_millis(200);
+/// Every other slice of a warm-up, so that a JVM also compiles the path of default producers.
+const IDEMPOTENT_16K: &[&str] = &["enable.idempotence=true", "linger.ms=5", "batch.size=16384"];
 const WARM_UP_SLICE: u64 = 3_000_000;
 const GB: f64 = 1e9;
 const MILLION: f64 = 1e6;
@@ -88,7 +93,13 @@ impl Session<'_> {
         let outcome = work(&topic);
         if outcome.is_ok() {
             self.load("topic --delete", &topic, 1, &[])?;
-            thread::sleep(DELETED_AFTER);
+            let is_deleted = || Ok(!has_partitions(&self.running.dir, &format!("{topic}-")));
+            let interval = Duration::from_millis(20);
+            ensure!(
+                wait_until(DELETION_MAX, interval, is_deleted)?,
+                "{topic} stays on the disk"
+            );
+            thread::sleep(SETTLED_AFTER);
         }
         outcome
     }
@@ -250,12 +261,20 @@ pub(super) fn load_command(
 pub(super) fn warm_up(bench: &Bench, running: Running, records: u64) -> Result<Session<'_>> {
     let session = Session::new(bench, running);
     let mut left = records / session.running.nodes();
-    while left > 0 {
+    let mut producers = [ALL_BATCH_64K, IDEMPOTENT_16K].into_iter().cycle();
+    while let Some(settings) = producers.next().filter(|_| left > 0) {
         let words = format!("produce --records {}", left.min(WARM_UP_SLICE));
-        session.on_topic(4, &[], |topic| session.load(&words, topic, 4, ALL_BATCH_64K))?;
+        session.on_topic(4, &[], |topic| session.load(&words, topic, 4, settings))?;
         left = left.saturating_sub(WARM_UP_SLICE);
     }
     Ok(session)
+}
+
+/// Whether a directory whose name starts with `prefix` is anywhere below `dir`.
+fn has_partitions(dir: &Path, prefix: &str) -> bool {
+    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
+    let mut dirs = entries.filter(|entry| entry.file_type().is_ok_and(|it| it.is_dir()));
+    dirs.any(|it| it.file_name().to_string_lossy().starts_with(prefix) || has_partitions(&it.path(), prefix))
 }
 
 /// Starts a load.

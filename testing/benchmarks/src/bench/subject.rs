@@ -28,6 +28,8 @@ const TANSU: &str = harness::peer!("/tansu");
 const START_MAX: Duration = Duration::from_secs(60);
 /// Deleted topics leave the disk before the next row.
 const SOON_DELETED: &str = "log.segment.delete.delay.ms=100";
+/// Otherwise Apache Kafka deletes nothing in its first 30 s.
+const NO_INITIAL_DELAY: &str = "log.initial.task.delay.ms=0";
 
 /// Three replicas, of which two must be in the ISR.
 const REPLICATED: [&str; 3] = [
@@ -251,7 +253,7 @@ impl Running {
             .env("KAFKA_HEAP", "-Xmx2g -Xms2g")
             .arg("start")
             .arg(&dir)
-            .args(["1", &kafka_port()?.to_string(), SOON_DELETED]);
+            .args(["1", &kafka_port()?.to_string(), SOON_DELETED, NO_INITIAL_DELAY]);
         if subject == Subject::KafkaFlush {
             command.arg("log.flush.interval.messages=1");
         }

@@ -82,7 +82,12 @@ pub(super) fn holding<T>(thread: Pid, work: impl FnOnce() -> Result<T>) -> Resul
 
 /// The same for a thread that a timer wakes, so that it may be running when it is stopped.
 pub(super) fn holding_between_ticks<T>(pid: u32, thread: Pid, work: impl FnOnce() -> Result<T>) -> Result<T> {
+    let deadline = Instant::now() + WAKE_MAX;
     loop {
+        ensure!(
+            Instant::now() < deadline,
+            "thread {thread} did not sleep within {WAKE_MAX:?}"
+        );
         wait_until_idle(pid)?;
         stop(thread)?;
         let call = fs::read_to_string(format!("/proc/{pid}/task/{thread}/syscall"))?;
