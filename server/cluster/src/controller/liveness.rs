@@ -12,7 +12,7 @@ use std::time::Duration;
 use broker_config::NodeConfig;
 use broker_network::peers::{Address, Peers};
 use broker_network::request::{AtEnd, ConnectionInfo, Proof};
-use metadata::image::Broker;
+use metadata::image::{Broker, Endpoint};
 use model::{BrokerEpoch, BrokerId};
 use parking_lot::Mutex;
 use transport::OpenOptions;
@@ -76,11 +76,7 @@ impl Liveness {
             return;
         };
         if self.begins_search(broker) {
-            let mut addresses = self.addresses(broker);
-            if broker.fenced {
-                // Its listeners may still be closed, and a proxy in front of another one would be chosen for good.
-                addresses.truncate(1);
-            }
+            let addresses = candidates(broker, &self.config.inter_broker_listener);
             self.peers.run(self.clone().search(id, epoch, addresses));
         }
     }
@@ -103,17 +99,6 @@ impl Liveness {
             .filter(is_due)
             .map(|it| it.searches += 1)
             .is_some()
-    }
-
-    /// All listeners, the inter-broker one first. A dedicated controller may not know its name.
-    fn addresses(&self, broker: &Broker) -> Vec<String> {
-        let mut endpoints: Vec<_> = broker.endpoints.iter().collect();
-        endpoints.sort_by_key(|it| *it.name != *self.config.inter_broker_listener);
-        let address = |it: &metadata::image::Endpoint| Address {
-            host: it.host.to_string(),
-            port: it.port,
-        };
-        endpoints.into_iter().map(|it| address(it).to_string()).collect()
     }
 
     /// Looks for an address that accepts connections.
@@ -150,8 +135,7 @@ impl Liveness {
             let Some((listener, address)) = self.address_to_check(id, epoch) else {
                 return;
             };
-            // The listener's name may have moved to another address.
-            if is_refused(&address.to_string()).await && is_refused(&listener).await {
+            if has_stopped_listening(&listener, address).await {
                 // If the broker lives after all, the address must prove itself again.
                 self.brokers.lock().remove(&id);
                 return self.controller.broker_died(id, epoch);
@@ -173,9 +157,29 @@ impl Liveness {
             .broker(id)
             .filter(|it| it.epoch == epoch && !it.fenced)?;
         // A listener can be removed from a running broker.
-        (self.controller.is_active() && self.addresses(broker).contains(&listener))
-            .then_some((listener, address))
+        let listeners = candidates(broker, &self.config.inter_broker_listener);
+        (self.controller.is_active() && listeners.contains(&listener)).then_some((listener, address))
     }
+}
+
+/// The listeners to probe, the inter-broker one first. A dedicated controller may not know its name.
+fn candidates(broker: &Broker, inter_broker_listener: &str) -> Vec<String> {
+    let mut endpoints: Vec<_> = broker.endpoints.iter().collect();
+    endpoints.sort_by_key(|it| *it.name != *inter_broker_listener);
+    if broker.fenced {
+        // Its listeners may still be closed, and a proxy in front of another one would be chosen for good.
+        endpoints.truncate(1);
+    }
+    let address = |it: &Endpoint| Address {
+        host: it.host.to_string(),
+        port: it.port,
+    };
+    endpoints.into_iter().map(|it| address(it).to_string()).collect()
+}
+
+/// `accepted` is where `listener` was reached before. Its name may have moved to another address since.
+async fn has_stopped_listening(listener: &str, accepted: SocketAddr) -> bool {
+    is_refused(&accepted.to_string()).await && is_refused(listener).await
 }
 
 async fn is_refused(address: &str) -> bool {
@@ -187,5 +191,45 @@ fn probe_options() -> OpenOptions {
     OpenOptions {
         connection_setup_timeout: PROBE_TIMEOUT,
         ..OpenOptions::default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use metadata::{Delta, Image};
+    use wire::internal::metadata_log::{BrokerEndpoint, RegisterBrokerRecord};
+
+    use super::*;
+
+    #[test]
+    fn a_fenced_broker_is_probed_only_at_its_inter_broker_listener() {
+        let probed = [false, true].map(|fenced| {
+            let endpoint = |name: &str| BrokerEndpoint {
+                name: name.into(),
+                host: name.to_lowercase().as_str().into(),
+                port: 9092,
+                ..BrokerEndpoint::default()
+            };
+            let record = RegisterBrokerRecord {
+                fenced,
+                end_points: vec![endpoint("EXTERNAL"), endpoint("INTERNAL")],
+                ..RegisterBrokerRecord::default()
+            };
+            let mut image = Image::default();
+            image.apply(&record.into(), &mut Delta::default()).unwrap();
+            candidates(image.cluster.broker(BrokerId(0)).unwrap(), "INTERNAL").join(" ")
+        });
+        assert_eq!(probed, ["internal:9092 external:9092", "internal:9092"]);
+    }
+
+    #[tokio::test]
+    async fn a_broker_lives_while_its_name_or_its_known_address_accepts_connections() {
+        let (open, closed) = (testkit::free_address(), testkit::free_address());
+        let _listening = TcpListener::bind(open).unwrap();
+        assert!(!has_stopped_listening(&open.to_string(), closed).await);
+        assert!(!has_stopped_listening(&closed.to_string(), open).await);
+        assert!(has_stopped_listening(&closed.to_string(), closed).await);
     }
 }
