@@ -475,34 +475,34 @@ mod tests {
         assert!(std::fs::read(&path).unwrap() == expected);
     }
 
-    #[test]
-    fn bytes_that_could_not_be_written_stay_deferred_and_fail_the_sync() {
-        let (disk, path) = (SimDisk::new(1), Path::new("/log"));
-        let (file, _buffers) = open(&disk, path, 8, 4096);
+    /// `/log` with 10,000 deferred bytes.
+    fn deferred_on_a_failing_disk() -> (SimDisk, Arc<DeferringFile>, Arc<WriteBuffers>) {
+        let disk = SimDisk::new(1);
+        let (file, buffers) = open(&disk, Path::new("/log"), 8, 4096);
         file.append_deferred(&[IoSlice::new(&[7; 10_000])], 0).unwrap();
         disk.set_faults(SimFaults {
             write_errors: 1_000_000,
             ..SimFaults::default()
         });
+        (disk, file, buffers)
+    }
+
+    #[test]
+    fn bytes_that_could_not_be_written_stay_deferred_and_fail_the_sync() {
+        let (disk, file, _buffers) = deferred_on_a_failing_disk();
         assert!(file.sync_data().is_err());
         disk.set_faults(SimFaults::default());
         file.write_deferred().unwrap();
-        assert_eq!(disk.read(path).unwrap(), [7; 10_000]);
+        assert_eq!(disk.read(Path::new("/log")).unwrap(), [7; 10_000]);
     }
 
     #[test]
     fn a_file_that_could_not_be_written_is_written_the_next_time() {
-        let (disk, path) = (SimDisk::new(1), Path::new("/log"));
-        let (file, buffers) = open(&disk, path, 8, 4096);
-        file.append_deferred(&[IoSlice::new(&[7; 10_000])], 0).unwrap();
-        disk.set_faults(SimFaults {
-            write_errors: 1_000_000,
-            ..SimFaults::default()
-        });
+        let (disk, _file, buffers) = deferred_on_a_failing_disk();
         assert!(buffers.write_all().is_err());
         disk.set_faults(SimFaults::default());
         buffers.write_all().unwrap();
-        assert_eq!(disk.len(path).unwrap(), 10_000);
+        assert_eq!(disk.len(Path::new("/log")).unwrap(), 10_000);
     }
 
     /// Disk space that a simulated disk gets back when this is dropped.

@@ -252,3 +252,21 @@ pub struct DirEntry {
     /// Whether it is a folder, or a symbolic link to one.
     pub is_dir: bool,
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_direct_write_falls_back_to_the_page_cache_only_when_it_is_misaligned() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("log");
+        let file = RealDisk.open_or_create(&path).unwrap();
+        let read_only = RealDisk.open_read(&path).unwrap();
+        let bytes = [IoSlice::new(b"odd")];
+        assert!(write_directly(&*file, Some(&*read_only), &bytes, 1).is_err());
+        assert!(file.is_empty().unwrap());
+        write_directly(&*file, file.direct().as_deref(), &bytes, 1).unwrap();
+        assert_eq!(RealDisk.read(&path).unwrap(), b"\0odd");
+    }
+}

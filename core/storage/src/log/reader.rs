@@ -145,7 +145,7 @@ impl LogReader {
             };
             let mut read = range(segment, source, located, end - located.position, upto, next_base);
             if next_base.is_none() && read.records.len() <= COPIED_FROM_IDLE_MAX && !segment.is_kept_open() {
-                // A failure is left to whoever sends the range, as for any other.
+                // A read that fails here fails again, and is handled, when the range is sent.
                 read.records = read.records.to_bytes().map_or(read.records, Records::from);
             }
             return Ok(read);

@@ -77,6 +77,17 @@ impl Site {
         node
     }
 
+    /// Compiles C source for `LD_PRELOAD`, and returns the path of the library.
+    pub(crate) fn compile_library(&self, source: &str) -> String {
+        let (input, library) = (self.path("preload.c"), self.path("preload.so"));
+        fs::write(&input, source).unwrap();
+        let compiled = Command::new("cc")
+            .args(["-shared", "-fPIC", "-o", &library, &input])
+            .status();
+        assert!(compiled.unwrap().success());
+        library
+    }
+
     /// Runs a command, or a script.
     pub(crate) fn run(&self, line: &str) -> Done {
         let line = format!("{line} --bootstrap-server {}", self.server());

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::io::Write as _;
-use std::process::{Command, Stdio};
 
 use serde_json::{Value, json};
 
@@ -68,13 +67,7 @@ impl Site {
 #[test]
 fn the_logs_show_a_hung_disk_a_kill_and_a_rebalance_storm() {
     let site = Site::new();
-    let (library, hang) = (site.path("hang.so"), site.path("hang"));
-    let mut compiler = Command::new("cc");
-    let compiler = compiler.args(["-shared", "-fPIC", "-xc", "-o", &library, "-"]);
-    let mut compiler = compiler.stdin(Stdio::piped()).spawn().unwrap();
-    let source = HANGING_DISK.as_bytes();
-    compiler.stdin.take().unwrap().write_all(source).unwrap();
-    assert!(compiler.wait().unwrap().success());
+    let (library, hang) = (site.compile_library(HANGING_DISK), site.path("hang"));
 
     let _first = site.start_logging(1, &[]);
     let second = site.start_logging(2, &[]);

@@ -9,6 +9,7 @@ mod balancing;
 mod book;
 mod cluster;
 mod descriptors;
+mod direct_io;
 mod environment;
 mod exit_codes;
 mod failover;

@@ -1,7 +1,9 @@
 //! The thread that writes a log directory's deferred appends to their segments once the journal has made them durable. Kafka
 //! has no counterpart.
 
+use std::io;
 use std::os::fd::OwnedFd;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
@@ -14,7 +16,7 @@ use super::dir::HostedDir;
 use super::partition::HostedPartition;
 
 /// The memory for deferred appends, of all directories together.
-const NODE_BYTES: usize = 32 << 20;
+const NODE_BYTES: usize = 16 << 20;
 const DIR_BYTES_MIN: usize = 8 << 20;
 /// Large enough for the device's full rate, and small enough that a journal write does not wait long behind one.
 const CHUNK_BYTES: usize = 256 << 10;
@@ -97,7 +99,15 @@ impl HostedDir {
 
     /// Allows deferred appends while disk space is reserved for them: failing to write one takes the directory offline. Called
     /// after everything was written. An error means that the file system cannot reserve space.
-    fn adjust_reserve(&self) -> std::io::Result<()> {
+    fn adjust_reserve(&self) -> io::Result<()> {
+        self.adjust_reserve_at(Instant::now(), allocate_unnamed)
+    }
+
+    fn adjust_reserve_at(
+        &self,
+        now: Instant,
+        allocate: fn(&Path, u64) -> io::Result<OwnedFd>,
+    ) -> io::Result<()> {
         let (buffers, chunks) = (self.log_dir().write_buffers(), self.log_writer.chunks);
         // The reserve is of no use to a partition on another file system.
         if !self.log_writer.has_free_space.load(Ordering::Relaxed) || self.log_dir().spans_file_systems() {
@@ -106,12 +116,10 @@ impl HostedDir {
         }
         // A reserve that was released is in use until everything deferred is written.
         let mut retry_at = self.log_writer.reserve_retry_at.lock();
-        if !buffers.has_reserve() && buffers.is_empty() && Instant::now() >= *retry_at {
-            match allocate_unnamed(self.log_dir().path(), (2 * chunks * CHUNK_BYTES) as u64) {
+        if !buffers.has_reserve() && buffers.is_empty() && now >= *retry_at {
+            match allocate(self.log_dir().path(), (2 * chunks * CHUNK_BYTES) as u64) {
                 Ok(file) => buffers.hold_reserve(Reserve(file)),
-                Err(error) if Shortage::behind(&error).is_some() => {
-                    *retry_at = Instant::now() + RESERVE_BACKOFF
-                }
+                Err(error) if Shortage::behind(&error).is_some() => *retry_at = now + RESERVE_BACKOFF,
                 Err(error) => return Err(error),
             }
         }
@@ -229,5 +237,20 @@ mod tests {
         assert_eq!([u64::MAX, 0, u64::MAX].map(is_reserved), [true, false, true]);
         assert!(log_dir.note_file_system_of("/proc".as_ref()));
         assert!(!is_reserved(u64::MAX));
+    }
+
+    #[test]
+    fn a_reserve_that_the_quota_refused_is_not_tried_again_for_a_minute() {
+        let (_fixture, orders) = orders();
+        let (dir, now) = (orders.dir(), Instant::now());
+        dir.limit_deferral(u64::MAX);
+        dir.adjust_reserve_at(now, |_, _| Err(rustix::io::Errno::DQUOT.into()))
+            .unwrap();
+        let is_reserved = |seconds| {
+            dir.adjust_reserve_at(now + Duration::from_secs(seconds), allocate_unnamed)
+                .unwrap();
+            dir.log_dir().write_buffers().has_reserve()
+        };
+        assert_eq!([1, 59, 60].map(is_reserved), [false, false, true]);
     }
 }
