@@ -438,20 +438,25 @@ mod tests {
         assert!(matches!(reply(None), Reply::Blocking(_)));
     }
 
+    fn registration(broker_id: i32, fenced: bool) -> MetadataRecord {
+        MetadataRecord::RegisterBroker(RegisterBrokerRecord {
+            broker_id,
+            fenced,
+            end_points: vec![BrokerEndpoint {
+                name: "L".into(),
+                ..BrokerEndpoint::default()
+            }],
+            ..RegisterBrokerRecord::default()
+        })
+    }
+
     #[test]
     fn a_broker_that_has_just_failed_is_listed_last_and_never_as_the_controller() {
         let mut image = Image::default();
         for (broker_id, fenced) in [(1, true), (2, true), (3, false)] {
-            let record = RegisterBrokerRecord {
-                broker_id,
-                fenced,
-                end_points: vec![BrokerEndpoint {
-                    name: "L".into(),
-                    ..BrokerEndpoint::default()
-                }],
-                ..RegisterBrokerRecord::default()
-            };
-            image.apply(&record.into(), &mut Delta::default()).unwrap();
+            image
+                .apply(&registration(broker_id, fenced), &mut Delta::default())
+                .unwrap();
         }
         let question = Question {
             version: 12,
@@ -473,16 +478,9 @@ mod tests {
     fn clients_are_never_told_that_there_is_no_broker() {
         let mut image = Image::default();
         let told = [(1, true), (2, true), (3, false)].map(|(broker_id, fenced)| {
-            let record = RegisterBrokerRecord {
-                broker_id,
-                fenced,
-                end_points: vec![BrokerEndpoint {
-                    name: "L".into(),
-                    ..BrokerEndpoint::default()
-                }],
-                ..RegisterBrokerRecord::default()
-            };
-            image.apply(&record.into(), &mut Delta::default()).unwrap();
+            image
+                .apply(&registration(broker_id, fenced), &mut Delta::default())
+                .unwrap();
             let told = describe_brokers(&View {
                 image: &image,
                 listener: "L",
