@@ -185,14 +185,20 @@ impl Cluster {
         Ok(latest)
     }
 
-    /// The lines that fence a broker as dead, after so much was logged.
-    pub(crate) fn deaths_since(&self, logged: &[usize]) -> Result<Vec<String>> {
+    /// Each fencing of one of the `alive` nodes as dead, after so much was logged.
+    pub(crate) fn false_deaths(&self, logged: &[usize], alive: &[usize]) -> Result<Vec<Broken>> {
+        let is_false = |line: &&str| {
+            let names = |number: &usize| line.contains(&format!("fencing broker {}:", IDS[*number]));
+            line.contains("(fast.failover.enable)") && alive.iter().any(names)
+        };
         let mut deaths = Vec::new();
         for (node, logged) in self.nodes.iter().zip(logged) {
             let log = std::fs::read(node.log())?;
             let log = String::from_utf8_lossy(log.get(*logged..).unwrap_or_default());
-            let lines = log.lines().filter(|line| line.contains("(fast.failover.enable)"));
-            deaths.extend(lines.map(str::to_owned));
+            deaths.extend(log.lines().filter(is_false).map(|line| Broken {
+                anomaly: Anomaly::FalseDeath,
+                what: line.to_owned(),
+            }));
         }
         Ok(deaths)
     }

@@ -30,7 +30,7 @@ use harness::time::now_ms;
 
 use crate::power::FileSystem;
 use clocks::Clocks;
-use cluster::{Cluster, HEARTBEAT_MS, SESSION_MS};
+use cluster::{Cluster, HEARTBEAT_MS, NODES, SESSION_MS};
 use faults::Kind;
 use ledger::{Ledger, Round};
 
@@ -73,8 +73,8 @@ pub struct Options {
     /// One node after the other that dies, without time to catch up.
     #[arg(long, default_value_t = 40)]
     series: u32,
-    /// Tries for each negative control: without syncing, power cuts must be seen to lose records, and without idempotence,
-    /// kills to repeat some. Shows that the check can fail.
+    /// Tries for each negative control: without syncing, power cuts must be seen to lose records, without idempotence,
+    /// kills to repeat some, and a concealed kill to count as a false fencing. Shows that the checks can fail.
     #[arg(long, default_value_t = 3)]
     controls: u32,
     /// Rounds on one cluster before a new one is made.
@@ -265,6 +265,7 @@ impl Job<'_> {
         load.calm()?;
         std::thread::sleep(lasts - busy);
         let mended_ms = now_ms();
+        let alive = Vec::from_iter((0..NODES).filter(|number| cluster.is_running(*number)));
         let mut broken = cluster.mend()?;
         broken.extend(wait_for_writes(load)?);
         broken.extend(match load.held() {
@@ -275,13 +276,7 @@ impl Job<'_> {
             }],
         });
         if matches!(kind, Kind::Cut | Kind::Pause | Kind::SlowDisk | Kind::Clock) {
-            let anomaly = Anomaly::FalseDeath;
-            broken.extend(
-                cluster
-                    .deaths_since(&logged)?
-                    .into_iter()
-                    .map(|what| Broken { anomaly, what }),
-            );
+            broken.extend(cluster.false_deaths(&logged, &alive)?);
         }
         let pauses = load.told.pauses_since(start_ms);
         // Who was killed may have been silent since its last heartbeat; another controller begins to count when it begins.
@@ -346,13 +341,16 @@ impl Job<'_> {
         let mut load = Load::start(&cluster.nodes.bootstrap(), &dir, control.producers)?;
         std::thread::sleep(self.random.ms(3000, 6000));
         load.hear()?;
+        let logged = cluster.logged()?;
         (control.strike)(&mut cluster)?;
         cluster.mend()?;
         wait_for_writes(&mut load)?;
-        let broken = load.told.judge(&load.held()?);
+        let mut broken = load.told.judge(&load.held()?);
+        broken.extend(cluster.false_deaths(&logged, &[0, 1, 2])?);
+        broken.retain(|broken| broken.anomaly == control.shows);
         println!("{}: {} broken promises", control.name, broken.len());
         broken.iter().take(3).for_each(|broken| println!("  {broken}"));
-        Ok(broken.iter().any(|broken| broken.anomaly == control.shows))
+        Ok(!broken.is_empty())
     }
 }
 
@@ -371,7 +369,7 @@ struct Control {
     shows: Anomaly,
 }
 
-const CONTROLS: [Control; 2] = [
+const CONTROLS: [Control; 3] = [
     Control {
         name: "control without syncing",
         settings: &["log.durability=pagecache"],
@@ -385,6 +383,17 @@ const CONTROLS: [Control; 2] = [
         producers: Producers::Plain,
         strike: |cluster| cluster.kill(&[0, 1, 2]),
         shows: Anomaly::Duplicate,
+    },
+    Control {
+        name: "control with a concealed kill",
+        settings: &[],
+        producers: Producers::Idempotent,
+        strike: |cluster| {
+            cluster.kill(&[0])?;
+            std::thread::sleep(Duration::from_millis(SESSION_MS));
+            Ok(())
+        },
+        shows: Anomaly::FalseDeath,
     },
 ];
 
