@@ -84,6 +84,9 @@ pub(crate) fn bench(arguments: &[String]) -> Result<()> {
         command.arg(word);
         if let Some(previous) = (word == "--previous").then(|| words.next()).flatten() {
             command.arg(previous_build(previous)?);
+            if !Path::new(previous).is_file() {
+                command.args(["--previous-name", previous]);
+            }
         }
     }
     let example = match arguments.first().map(String::as_str) {

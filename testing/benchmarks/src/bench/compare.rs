@@ -41,19 +41,24 @@ const PRODUCERS: [(&str, &str, &str); 8] = [
     (
         "produce-keyed-100",
         "three-keyed-100",
-        "Pipelined, 200 B by key, 100 partitions",
+        "Pipelined, 200 B by key, 100 partitions, 16 KiB batches",
     ),
-    ("produce-6g", "three-6g", "Pipelined, 1 KiB, 6 GB written"),
+    (
+        "produce-6g",
+        "three-6g",
+        "Pipelined, 1 KiB, 256 KiB batches, 6 GB written",
+    ),
 ];
 const CONSUMERS: [(&str, &str); 4] = [
+    ("produce-1k-all", "A backlog that was just produced"),
     ("tail-1", "One consumer at the tail"),
     ("tail-10", "Ten consumers at the tail, together"),
     ("consume-cold", "A backlog on disk"),
-    ("produce-1k-all", "A backlog that was just produced"),
 ];
 const LATENCY: &str = "latency-1000";
 const FAILOVER: &str = "failover";
 const DISK: &str = "disk";
+const PEAK: &str = "peak resident MB";
 
 /// A line of a table: its name, the row and the figure.
 type Line<'a> = (&'a str, &'a str, &'a str);
@@ -67,16 +72,24 @@ pub(super) fn has_row(name: &str) -> bool {
         || [LATENCY, FAILOVER, DISK].contains(&name)
 }
 
-/// Whether an earlier build takes a row too. The longest ones would make the run exceed half an hour.
-pub(super) fn has_previous(name: &str) -> bool {
-    has_row(name)
-        && ![FAILOVER, DISK].contains(&name)
-        && !name.ends_with("-6g")
-        && !name.starts_with("three-")
+/// Whether the build given by `--previous` can take a row. Others may need what it lacks.
+pub(super) fn suits_previous(name: &str) -> bool {
+    has_row(name) && ![FAILOVER, DISK].contains(&name)
 }
 
-/// The page.
-pub(super) fn page(results: &Results) -> String {
+/// Whether the page has a cell. With all of them the run would exceed half an hour.
+pub(super) fn has_cell(row: &str, broker: Subject) -> bool {
+    let is_consumed = CONSUMERS.iter().any(|(name, _)| *name == row);
+    let has_default_producer = PRODUCERS.iter().take(3).any(|(name, ..)| *name == row);
+    match broker {
+        Kafka => has_row(row) && row != "produce-6g",
+        Previous => is_consumed || has_default_producer || row == LATENCY,
+        _ => has_row(row),
+    }
+}
+
+/// The page. `previous` is what `--previous` named.
+pub(super) fn page(results: &Results, previous: &str) -> String {
     let one = |figure| PRODUCERS.map(|(row, _, name)| (name, row, figure)).to_vec();
     let three = |figure| PRODUCERS.map(|(_, row, name)| (name, row, figure)).to_vec();
     let consume = |figure| CONSUMERS.map(|(row, name)| (name, row, figure)).to_vec();
@@ -94,11 +107,19 @@ pub(super) fn page(results: &Results) -> String {
             "pause s, active controller",
         ),
         ("Longest of a repetition", FAILOVER, "longest pause s"),
-        ("Kills per repetition", FAILOVER, "kills"),
     ];
+    let on_one = PRODUCERS
+        .iter()
+        .map(|(row, ..)| *row)
+        .chain(CONSUMERS.map(|(row, _)| row));
+    let on_three = PRODUCERS.iter().map(|(_, row, _)| *row);
     let memory = [
-        ("One node", "produce-6g", "resident MB"),
-        ("The largest of three nodes", "three-6g", "resident MB"),
+        ("One node", with_highest_peak(results, on_one), PEAK),
+        (
+            "The largest of three nodes",
+            with_highest_peak(results, on_three),
+            PEAK,
+        ),
     ];
     let tables = [
         ("{one}", "MB/s", one("MB/s")),
@@ -121,14 +142,22 @@ pub(super) fn page(results: &Results) -> String {
         ),
         ("{latency}", "Milliseconds", latencies.to_vec()),
         ("{failover}", "Seconds", pauses.to_vec()),
-        ("{memory}", "Resident MiB after 6 GB", memory.to_vec()),
+        ("{memory}", "Peak resident MiB", memory.to_vec()),
     ];
     let text = TEXT
+        .replace("{previous}", previous)
         .replace("{setup}", &setup(results))
         .replace("{disk}", &disk(results));
     tables.iter().fold(text, |text, (place, unit, lines)| {
         text.replace(place, &table(results, unit, lines))
     })
+}
+
+/// The last row of a turn, unless a resumed run gave that one a fresh broker.
+fn with_highest_peak<'a>(results: &Results, rows: impl Iterator<Item = &'a str>) -> &'a str {
+    let peak = |row: &str| results.median(row, Durable, PEAK).unwrap_or(0.0);
+    rows.max_by(|one, other| peak(one).total_cmp(&peak(other)))
+        .unwrap_or_default()
 }
 
 fn setup(results: &Results) -> String {
@@ -214,6 +243,14 @@ mod tests {
     }
 
     #[test]
+    fn peak_memory_is_that_of_the_highest_row() {
+        let peaks = [("produce-6g", 120.0), ("consume-cold", 40.0)];
+        let samples = peaks.map(|(row, peak)| Sample::new(row, Durable, 1, Ok((named([(PEAK, peak)]), 0.0))));
+        let page = page(&collect(&samples), "");
+        assert!(page.contains("| One node | 120 (120–120) |"), "{page}");
+    }
+
+    #[test]
     fn a_table_has_medians_ranges_and_ratios_of_the_brokers_that_ran() {
         let samples = [
             (Durable, 1, 90.0),
@@ -229,7 +266,8 @@ mod tests {
                 Ok((named([("MB/s", rate)]), 0.0)),
             )
         });
-        let page = page(&collect(&samples));
+        let page = page(&collect(&samples), "1a2b");
+        assert!(page.contains("--previous 1a2b\n"), "{page}");
         assert!(
             page.contains("| MB/s | Gracchus | Kafka | Gracchus ÷ Kafka |"),
             "{page}"

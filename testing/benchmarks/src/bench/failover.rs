@@ -27,23 +27,34 @@ pub(super) fn kills(bench: &Bench, subject: Subject) -> Result<Figures> {
         1
     };
     let mut session = Session::new(bench, subject.start_three(bench)?);
-    let pauses = (0..kills).map(|round| kill(&mut session, round));
-    let pauses: Vec<f64> = pauses.collect::<Result<_>>()?;
+    let mut pauses = Vec::new();
+    for round in 0..kills {
+        let (victim, pause) = kill(&mut session, round)?;
+        pauses.push(pause);
+        if pauses.len() < kills {
+            let cluster = session.running.cluster()?;
+            cluster.resume(victim)?;
+            cluster.wait_until_healthy()?;
+        }
+    }
     session.end()?;
     let of_controller: Vec<f64> = pauses.iter().copied().step_by(IDS.len()).collect();
-    Ok(named([
+    let controller = median(&of_controller).context("no kill")?;
+    let mut figures = named([
         ("kills", pauses.len() as f64),
-        ("pause s", median(&pauses).context("no kill")?),
-        (
-            "pause s, active controller",
-            median(&of_controller).context("no kill")?,
-        ),
-        ("longest pause s", pauses.iter().copied().fold(0.0, f64::max)),
-    ]))
+        ("pause s, active controller", controller),
+    ]);
+    if kills > 1 {
+        figures.extend(named([
+            ("pause s", median(&pauses).context("no kill")?),
+            ("longest pause s", pauses.iter().copied().fold(0.0, f64::max)),
+        ]));
+    }
+    Ok(figures)
 }
 
-/// The pause in seconds. The topic is new, so that every node leads some of its partitions.
-fn kill(session: &mut Session<'_>, round: usize) -> Result<f64> {
+/// The killed node, and the pause in seconds. The topic is new, so that every node leads some of its partitions.
+fn kill(session: &mut Session<'_>, round: usize) -> Result<(i32, f64)> {
     let topic = format!("failover-{round}");
     session.create(&topic, PARTITIONS, &[])?;
     let mut producer = session.command(LOAD, &topic, PARTITIONS, PRODUCER);
@@ -52,11 +63,10 @@ fn kill(session: &mut Session<'_>, round: usize) -> Result<f64> {
     let mut from_controller = IDS.into_iter().cycle().skip_while(|id| *id != controller);
     let victim = from_controller.nth(round).context("the cycle is endless")?;
     let producing = start(&mut producer)?;
-    // The client looks for new leaders once a second: kills are spread over that interval.
-    thread::sleep(KILL_AFTER + Duration::from_millis(round as u64 * 370 % 1_000));
+    // The client looks for new leaders once a second: the kills of each role are spread over that interval.
+    let (turn, role) = (round / IDS.len(), round % IDS.len());
+    thread::sleep(KILL_AFTER + Duration::from_millis((turn * 250 + role * 83) as u64));
     cluster.kill(victim)?;
     let longest_ms = number(&finish(producing)?, "/ack ms/max")?;
-    cluster.resume(victim)?;
-    cluster.wait_until_healthy()?;
-    Ok(longest_ms / 1e3)
+    Ok((victim, longest_ms / 1e3))
 }

@@ -62,6 +62,9 @@ pub struct Options {
     /// The binary of an earlier build, for the brokers previous-durable and previous-pagecache.
     #[arg(long, value_name = "PATH")]
     previous: Option<PathBuf>,
+    /// What the page calls that build.
+    #[arg(long, default_value = "COMMIT", value_name = "NAME")]
+    previous_name: String,
     /// Which brokers, separated by commas.
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     brokers: Vec<Subject>,
@@ -157,10 +160,8 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
             std::fs::write(page, report::excerpt(&results, page, options.only.as_str()))?;
         }
         if let Some(page) = options.compare.as_ref().filter(|_| finished) {
-            std::fs::write(
-                page,
-                compare::page(&results::with_machine(&bench, ledger.samples())?),
-            )?;
+            let results = results::with_machine(&bench, ledger.samples())?;
+            std::fs::write(page, compare::page(&results, &options.previous_name))?;
         }
         return Ok(finished);
     }
@@ -194,6 +195,7 @@ fn measure(bench: &Bench, options: &Options, ledger: &mut Ledger) -> Result<bool
                 .iter()
                 .copied()
                 .filter(|row| row.concerns(*subject) && repetition <= row.repetitions_max(*subject))
+                .filter(|row| options.compare.is_none() || compare::has_cell(row.name, *subject))
                 .filter(|row| !ledger.has(row.name, *subject, repetition, subject.refuses(row)))
                 .collect();
             if left.is_empty() {

@@ -212,7 +212,7 @@ fn machine(bench: &Bench, samples: &[Sample]) -> Result<BTreeMap<String, String>
 fn kafka_settings() -> String {
     let java = said(Command::new("sh").args(["-c", "java -version 2>&1"]));
     format!(
-        "4.4.0, one combined node, 2 GB heap, G1, {java}; warmed up by 15 million records; unless a row says otherwise"
+        "4.4.0, one combined node, 2 GB heap, G1, {java}; warmed up by 15 million records and by fetches; unless a row says otherwise"
     )
 }
 

@@ -188,7 +188,7 @@ pub(super) const ROWS: &[Row] = &[
     },
     Row {
         name: "produce-1k-all",
-        title: "1 KiB, acks=all, batches of 64 KiB, 4 partitions; then read from the page cache",
+        title: "1 KiB, acks=all, batches of 64 KiB, 4 partitions; then read back",
         work: Work::Produce(Produce {
             records: 1_200_000,
             size: 1024,
@@ -553,8 +553,7 @@ impl Row {
     /// Whether a broker takes it.
     pub(super) fn concerns(&self, subject: Subject) -> bool {
         match subject.successor() {
-            // Other rows may need what an earlier build lacks.
-            Some(current) => self.who.contains(&current) && compare::has_previous(self.name),
+            Some(current) => self.who.contains(&current) && compare::suits_previous(self.name),
             None => self.who.contains(&subject),
         }
     }

@@ -13,9 +13,9 @@ use serde_json::Value;
 use super::Bench;
 use super::java::{self, Tool};
 use super::ledger::Figures;
-use super::process::{children_cpu, loopback_bytes, tree_cpu, tree_resident_mb};
+use super::process::{children_cpu, loopback_bytes, peak_resident_mb, tree_cpu, tree_resident_mb};
 use super::rows::{ALL_BATCH_64K, Latency, Produce, Row, Work};
-use super::subject::Running;
+use super::subject::{Running, Subject};
 
 const DELETION_MAX: Duration = Duration::from_secs(60);
 /// The file system frees the blocks of deleted files in the background.
@@ -62,6 +62,14 @@ impl Session<'_> {
 
     /// Takes a row on topics of its own.
     pub(super) fn measure(&self, row: &Row) -> Result<Figures> {
+        let mut figures = self.run(row)?;
+        // Of the largest node, since its start.
+        let peaks = self.running.pids()?.into_iter().map(peak_resident_mb);
+        put(&mut figures, "peak resident MB", peaks.fold(0.0, f64::max));
+        Ok(figures)
+    }
+
+    fn run(&self, row: &Row) -> Result<Figures> {
         match row.work.on_each_node() {
             Work::Produce(work) => {
                 // Three nodes write each record three times, on the same machine.
@@ -267,7 +275,22 @@ pub(super) fn warm_up(bench: &Bench, running: Running, records: u64) -> Result<S
         session.on_topic(4, &[], |topic| session.load(&words, topic, 4, settings))?;
         left = left.saturating_sub(WARM_UP_SLICE);
     }
+    if session.running.subject == Subject::Kafka {
+        warm_up_fetches(&session)?;
+    }
     Ok(session)
+}
+
+/// Has a JVM compile the paths of large fetches, and of small ones that wait for records.
+fn warm_up_fetches(session: &Session<'_>) -> Result<()> {
+    session.on_topic(4, &[], |topic| {
+        session.load("produce --records 600000 --size 1024", topic, 4, ALL_BATCH_64K)?;
+        (0..4).try_for_each(|_| session.load("consume --records 600000", topic, 4, &[]).map(drop))
+    })?;
+    let waiting = "latency --records 20000 --rate 4000 --size 200";
+    session.on_topic(1, &[], |topic| {
+        session.load(waiting, topic, 1, &["acks=all"]).map(drop)
+    })
 }
 
 /// Whether a directory whose name starts with `prefix` is anywhere below `dir`.
