@@ -80,10 +80,14 @@ pub(super) fn suits_previous(name: &str) -> bool {
 /// Whether the page has a cell. With all of them the run would exceed half an hour.
 pub(super) fn has_cell(row: &str, broker: Subject) -> bool {
     let is_consumed = CONSUMERS.iter().any(|(name, _)| *name == row);
-    let has_default_producer = PRODUCERS.iter().take(3).any(|(name, ..)| *name == row);
+    let is_produced = PRODUCERS
+        .iter()
+        .any(|(one, three, _)| [*one, *three].contains(&row));
     match broker {
         Kafka => has_row(row) && row != "produce-6g",
-        Previous => is_consumed || has_default_producer || row == LATENCY,
+        PageCache => is_produced,
+        Previous => is_consumed || row == "produce-keyed-100",
+        Subject::PreviousPagecache => is_produced && !row.ends_with("-6g"),
         _ => has_row(row),
     }
 }

@@ -285,9 +285,9 @@ pub(super) fn warm_up(bench: &Bench, running: Running, records: u64) -> Result<S
 fn warm_up_fetches(session: &Session<'_>) -> Result<()> {
     session.on_topic(4, &[], |topic| {
         session.load("produce --records 600000 --size 1024", topic, 4, ALL_BATCH_64K)?;
-        (0..4).try_for_each(|_| session.load("consume --records 600000", topic, 4, &[]).map(drop))
+        (0..2).try_for_each(|_| session.load("consume --records 600000", topic, 4, &[]).map(drop))
     })?;
-    let waiting = "latency --records 20000 --rate 4000 --size 200";
+    let waiting = "latency --records 15000 --rate 5000 --size 200";
     session.on_topic(1, &[], |topic| {
         session.load(waiting, topic, 1, &["acks=all"]).map(drop)
     })
