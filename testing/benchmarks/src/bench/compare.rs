@@ -112,19 +112,6 @@ pub(super) fn page(results: &Results, previous: &str) -> String {
         ),
         ("Longest of a repetition", FAILOVER, "longest pause s"),
     ];
-    let on_one = PRODUCERS
-        .iter()
-        .map(|(row, ..)| *row)
-        .chain(CONSUMERS.map(|(row, _)| row));
-    let on_three = PRODUCERS.iter().map(|(_, row, _)| *row);
-    let memory = [
-        ("One node", with_highest_peak(results, on_one), PEAK),
-        (
-            "The largest of three nodes",
-            with_highest_peak(results, on_three),
-            PEAK,
-        ),
-    ];
     let tables = [
         ("{one}", "MB/s", one("MB/s")),
         (
@@ -146,22 +133,40 @@ pub(super) fn page(results: &Results, previous: &str) -> String {
         ),
         ("{latency}", "Milliseconds", latencies.to_vec()),
         ("{failover}", "Seconds", pauses.to_vec()),
-        ("{memory}", "Peak resident MiB", memory.to_vec()),
     ];
     let text = TEXT
         .replace("{previous}", previous)
         .replace("{setup}", &setup(results))
+        .replace("{memory}", &memory(results))
         .replace("{disk}", &disk(results));
     tables.iter().fold(text, |text, (place, unit, lines)| {
         text.replace(place, &table(results, unit, lines))
     })
 }
 
-/// The last row of a turn, unless a resumed run gave that one a fresh broker.
-fn with_highest_peak<'a>(results: &Results, rows: impl Iterator<Item = &'a str>) -> &'a str {
-    let peak = |row: &str| results.median(row, Durable, PEAK).unwrap_or(0.0);
-    rows.max_by(|one, other| peak(one).total_cmp(&peak(other)))
-        .unwrap_or_default()
+/// Each broker's highest peak over all rows: a resumed run gives the last ones a fresh broker.
+fn memory(results: &Results) -> String {
+    let lines = [
+        ("One node", "one", PEAK),
+        ("The largest of three nodes", "three", PEAK),
+    ];
+    let mut highest = Results::default();
+    for (row, cells) in results.rows.iter().filter(|(row, _)| has_row(row)) {
+        let nodes = if row.starts_with("three-") { "three" } else { "one" };
+        for (broker, cell) in cells {
+            let known = highest.median(nodes, *broker, PEAK).unwrap_or(0.0);
+            if let Some(peak) = cell.figures.get(PEAK).filter(|it| it.median > known) {
+                let cell = highest
+                    .rows
+                    .entry(nodes.to_owned())
+                    .or_default()
+                    .entry(*broker)
+                    .or_default();
+                cell.figures.insert(PEAK.to_owned(), peak.clone());
+            }
+        }
+    }
+    table(&highest, "Peak resident MiB", &lines)
 }
 
 fn setup(results: &Results) -> String {
