@@ -389,7 +389,8 @@ const CONTROLS: [Control; 3] = [
         settings: &[],
         producers: Producers::Idempotent,
         strike: |cluster| {
-            cluster.kill(&[0])?;
+            // On ZooKeeper the first node is usually the controller, whose death is noticed only by its session.
+            cluster.kill(&[NODES - 1])?;
             std::thread::sleep(Duration::from_millis(SESSION_MS));
             Ok(())
         },
