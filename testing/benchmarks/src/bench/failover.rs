@@ -63,7 +63,7 @@ fn kill(session: &mut Session<'_>, round: usize) -> Result<(i32, f64)> {
     let mut from_controller = IDS.into_iter().cycle().skip_while(|id| *id != controller);
     let victim = from_controller.nth(round).context("the cycle is endless")?;
     let producing = start(&mut producer)?;
-    // The client looks for new leaders once a second: the kills of each role are spread over that interval.
+    // The client looks for new leaders once a second: the kills of each role are spread over its first 750 ms.
     let (turn, role) = (round / IDS.len(), round % IDS.len());
     thread::sleep(KILL_AFTER + Duration::from_millis((turn * 250 + role * 83) as u64));
     cluster.kill(victim)?;
