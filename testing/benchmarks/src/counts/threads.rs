@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use anyhow::{Context as _, Result, ensure};
+use nix::libc::{SYS_futex, SYS_restart_syscall};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::wait::{WaitPidFlag, waitpid};
 use nix::unistd::Pid;
@@ -38,20 +39,21 @@ pub(super) fn wait_until_idle(pid: u32) -> Result<()> {
     Ok(())
 }
 
+/// How often a thread has gone to sleep.
+fn sleeps(pid: u32, thread: Pid) -> Result<u64> {
+    let status = fs::read_to_string(format!("/proc/{pid}/task/{thread}/status"))?;
+    let mut lines = status.lines();
+    let count = lines.find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"));
+    Ok(count.context("no count of context switches")?.trim().parse()?)
+}
+
 /// Runs `wake`, then waits until `thread` has run and the broker is idle again. On a busy machine the kernel may deliver bytes
 /// well after the write has returned, and the broker looks idle meanwhile.
 pub(super) fn waking(pid: u32, thread: Pid, wake: impl FnOnce() -> io::Result<()>) -> Result<()> {
-    let sleeps = || -> Result<String> {
-        let status = fs::read_to_string(format!("/proc/{pid}/task/{thread}/status"))?;
-        let line = status
-            .lines()
-            .find(|line| line.starts_with("voluntary_ctxt_switches"));
-        Ok(line.context("no count of context switches")?.to_owned())
-    };
     wait_until_idle(pid)?;
-    let (before, deadline) = (sleeps()?, Instant::now() + WAKE_MAX);
+    let (before, deadline) = (sleeps(pid, thread)?, Instant::now() + WAKE_MAX);
     wake()?;
-    while sleeps()? == before {
+    while sleeps(pid, thread)? == before {
         ensure!(
             Instant::now() < deadline,
             "the broker did not wake within {WAKE_MAX:?}"
@@ -72,16 +74,9 @@ pub(super) fn named(pid: u32, name: &str) -> Result<Pid> {
     ))
 }
 
-/// Runs `work` while one thread is stopped. It has to be asleep, or it would keep valgrind's lock from the others.
-pub(super) fn holding<T>(thread: Pid, work: impl FnOnce() -> Result<T>) -> Result<T> {
-    stop(thread)?;
-    let done = work();
-    ptrace::detach(thread, None)?;
-    done
-}
-
-/// The same for a thread that a timer wakes, so that it may be running when it is stopped.
-pub(super) fn holding_between_ticks<T>(pid: u32, thread: Pid, work: impl FnOnce() -> Result<T>) -> Result<T> {
+/// Runs `work` while one thread is stopped. The thread must have slept since the broker was idle: if a timer has woken it, it
+/// holds valgrind's lock or is queued for it, and stopping it would block all other threads.
+pub(super) fn holding<T>(pid: u32, thread: Pid, work: impl FnOnce() -> Result<T>) -> Result<T> {
     let deadline = Instant::now() + WAKE_MAX;
     loop {
         ensure!(
@@ -89,9 +84,14 @@ pub(super) fn holding_between_ticks<T>(pid: u32, thread: Pid, work: impl FnOnce(
             "thread {thread} did not sleep within {WAKE_MAX:?}"
         );
         wait_until_idle(pid)?;
+        let before = sleeps(pid, thread)?;
+        wait_until_idle(pid)?;
         stop(thread)?;
         let call = fs::read_to_string(format!("/proc/{pid}/task/{thread}/syscall"))?;
-        if call.starts_with(&format!("{} ", nix::libc::SYS_futex)) {
+        // A timed wait that an earlier stop interrupted continues as `restart_syscall`.
+        let waits = [SYS_futex, SYS_restart_syscall].map(|number| format!("{number} "));
+        // The stop itself counts as one sleep.
+        if waits.iter().any(|it| call.starts_with(it)) && sleeps(pid, thread)? == before + 1 {
             let done = work();
             ptrace::detach(thread, None)?;
             return done;

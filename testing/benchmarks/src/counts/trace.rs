@@ -13,7 +13,7 @@ use harness::requests;
 use nix::unistd::Pid;
 
 use super::messages::{self, Fetch};
-use super::threads::{self, holding, holding_between_ticks, wait_until_idle, waking};
+use super::threads::{self, holding, wait_until_idle, waking};
 
 /// The longest that an answer takes, under callgrind on a busy machine.
 const ANSWER_MAX: Duration = Duration::from_secs(60);
@@ -236,7 +236,7 @@ impl Trace {
                     ..
                 } => {
                     let writer = threads::named(self.pid, "log-writer")?;
-                    holding_between_ticks(self.pid, writer, || self.produce(partitions))?;
+                    holding(self.pid, writer, || self.produce(partitions))?;
                 }
                 Kind::Produce { partitions, .. } => self.produce(partitions)?,
                 Kind::Fetch { bytes } => {
@@ -272,8 +272,7 @@ impl Trace {
 
     /// The syncer is held until all partitions are appended to. Otherwise the disk's speed decides how many rounds it makes.
     fn produce(&mut self, partitions: i32) -> Result<()> {
-        wait_until_idle(self.pid)?;
-        holding(self.syncer, || self.send())?;
+        holding(self.pid, self.syncer, || self.send())?;
         self.answer = receive(&mut self.connection)?;
         check_produced(&self.answer, partitions)
     }
