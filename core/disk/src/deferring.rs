@@ -164,10 +164,10 @@ impl DeferringFile {
             Some(chunk) => length.saturating_sub(chunk.room()),
             None => place_in_page(position) + length,
         };
-        let share = if range.is_none() && length < BUSY_APPEND {
-            Share::Half
-        } else {
-            Share::All
+        let share = match range {
+            Some(_) => Share::All,
+            None if length < BUSY_APPEND => Share::Half,
+            None => Share::ThreeQuarters,
         };
         let leases = if needed == 0 {
             Some(Vec::new())
@@ -473,6 +473,22 @@ mod tests {
         });
         buffers.write_all().unwrap();
         assert!(std::fs::read(&path).unwrap() == expected);
+    }
+
+    #[test]
+    fn more_busy_files_than_chunks_do_not_force_the_deferring_ones_to_write() {
+        let disk = SimDisk::new(1);
+        let (first, buffers) = open(&disk, Path::new("/first"), 8, 16 << 10);
+        let append = |file: &DeferringFile, at| file.append_deferred(&[IoSlice::new(&[7; 10_000])], at);
+        append(&first, 0).unwrap();
+        let others = (0..20).map(|number| disk.open_or_create(Path::new(&format!("/{number}"))).unwrap());
+        let others: Vec<_> = others
+            .map(|file| DeferringFile::new(file, buffers.clone(), Arc::default()))
+            .collect();
+        others.iter().for_each(|file| append(file, 0).unwrap());
+        append(&first, 10_000).unwrap();
+        assert_eq!(disk.len(Path::new("/first")).unwrap(), 0);
+        assert_eq!(disk.len(Path::new("/19")).unwrap(), 10_000);
     }
 
     /// `/log` with 10,000 deferred bytes.

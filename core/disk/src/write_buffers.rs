@@ -14,7 +14,7 @@ use crate::locks::locked;
 /// Chunks from this size on are cut from huge pages.
 const HUGE_FROM: usize = 64 << 10;
 /// So many full chunks are worth waking the writer.
-const DUE_CHUNKS: usize = 4;
+const DUE_CHUNKS: usize = 8;
 
 /// A bounded pool of chunks. It has none until [`WriteBuffers::set_limit`], so that nothing is deferred.
 #[derive(Debug, Default)]
@@ -58,6 +58,8 @@ impl Drop for Lease {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Share {
     All,
+    /// For a file without deferred bytes. The rest lets the others continue: one that finds no chunk must write what it has.
+    ThreeQuarters,
     /// Thousands of slow partitions must leave chunks for the busy ones.
     Half,
 }
@@ -138,10 +140,10 @@ impl WriteBuffers {
     pub(super) fn lease(self: &Arc<Self>, bytes: usize, share: Share) -> Option<Vec<Lease>> {
         let mut pool = locked(&self.pool);
         let count = bytes.div_ceil(pool.chunk_bytes.max(1));
-        let limit = if share == Share::All {
-            pool.chunks_max
-        } else {
-            pool.chunks_max / 2
+        let limit = match share {
+            Share::All => pool.chunks_max,
+            Share::ThreeQuarters => pool.chunks_max - pool.chunks_max / 4,
+            Share::Half => pool.chunks_max / 2,
         };
         if pool.in_use + count > limit {
             return None;

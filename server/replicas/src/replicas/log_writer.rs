@@ -16,10 +16,10 @@ use super::dir::HostedDir;
 use super::partition::HostedPartition;
 
 /// The memory for deferred appends, of all directories together.
-const NODE_BYTES: usize = 32 << 20;
+const NODE_BYTES: usize = 16 << 20;
 const DIR_BYTES_MIN: usize = 8 << 20;
 /// Each busy partition holds one, and must wait for the disk when none is left. Smaller ones mean more writes.
-const CHUNK_BYTES: usize = 256 << 10;
+const CHUNK_BYTES: usize = 128 << 10;
 /// With less free space nothing is deferred, and none is reserved for it.
 const FREE_BYTES_MIN: u64 = 1 << 30;
 /// How long a record may be missing from its segment file.
@@ -201,7 +201,7 @@ mod tests {
         let (_fixture, orders) = orders();
         let buffers = orders.dir().log_dir().write_buffers();
         orders.never_sync();
-        buffers.set_limit(4, CHUNK_BYTES);
+        buffers.set_limit(8, CHUNK_BYTES);
         assert!(!orders.waits_for_deferred(Acks::Leader, 100));
         append_large(&orders);
         assert!(!orders.waits_for_deferred(Acks::All, 100));
