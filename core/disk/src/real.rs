@@ -17,6 +17,8 @@ use super::{DirEntry, DirLock, Disk, DiskFile, UNCACHED_ALIGNMENT, aligned_buffe
 
 /// The most slices one `pwritev` takes (`IOV_MAX`).
 const SLICES_AT_ONCE: usize = 1024;
+/// What the first read of a whole file asks for.
+const SHORT_FILE: usize = 512;
 /// The last tenth of a disk is not reserved for anybody.
 const UNRESERVED_FRACTION: u64 = 10;
 
@@ -27,14 +29,18 @@ pub struct RealDisk;
 #[derive(Debug)]
 struct RealFile(File);
 
-/// Opens what has to be a file of bytes. Whoever opens a pipe waits for its other end: a start would hang on one.
 fn open_file(options: &mut OpenOptions, path: &Path) -> io::Result<File> {
+    Ok(open_with_len(options, path)?.0)
+}
+
+/// Opens a regular file, and returns it with its length. Opening a pipe would block until it has another end.
+fn open_with_len(options: &mut OpenOptions, path: &Path) -> io::Result<(File, u64)> {
     let no_wait = OFlags::NONBLOCK | OFlags::NOCTTY;
     let file = options.custom_flags(no_wait.bits().cast_signed()).open(path);
     // Whoever opens many files of a folder knows only the folder.
     let name = path.file_name().unwrap_or_default().display();
-    match file {
-        Ok(file) if file.metadata()?.is_file() => Ok(file),
+    match file.and_then(|file| Ok((file.metadata()?, file))) {
+        Ok((metadata, file)) if metadata.is_file() => Ok((file, metadata.len())),
         Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
             Err(io::Error::new(error.kind(), format!("{name}: {error}")))
         }
@@ -253,11 +259,14 @@ impl Disk for RealDisk {
     }
 
     fn read(&self, path: &Path) -> io::Result<Vec<u8>> {
-        // Most are a few lines, and a start reads several for each partition: a `File` itself would first ask for its length
-        // and its position.
-        let mut content = Vec::with_capacity(512);
-        let file = open_file(OpenOptions::new().read(true), path)?;
-        file.take(u64::MAX).read_to_end(&mut content)?;
+        let (mut file, length) = open_with_len(OpenOptions::new().read(true), path)?;
+        // A start reads several short files for each partition, so one `read` should be enough.
+        let mut content = vec![0; SHORT_FILE];
+        let read = rustix::io::retry_on_intr(|| rustix::io::read(&file, &mut content[..]))?;
+        content.truncate(read);
+        if read as u64 != length || read == SHORT_FILE {
+            file.read_to_end(&mut content)?;
+        }
         Ok(content)
     }
 

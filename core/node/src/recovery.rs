@@ -10,11 +10,13 @@ use model::{BrokerId, CLUSTER_METADATA, Offset, TopicPartition};
 use planted::Plant;
 use replication::Durability;
 use storage::{
-    Checkpoints, FolderKind, JournalContent, JournalKey, Known, Log, LogCheckpoint, LogConfig, LogDir,
-    LogPlace, OffsetMap, OpenError, PartitionFolder, PartitionMetadata, RecoveryReport, Shortage, Shutdown,
+    Checkpoints, FolderKind, Inspected, JournalContent, JournalKey, Known, Log, LogCheckpoint, LogConfig,
+    LogDir, LogPlace, OffsetMap, OpenError, PartitionFolder, PartitionMetadata, RecoveryReport, Shortage,
+    Shutdown,
 };
 
 use crate::early_mark::EarlyMark;
+use crate::sync::FEW_LOGS;
 
 /// What becomes of a partition directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +48,8 @@ pub struct Recovery<'a> {
     pub journal: &'a JournalContent,
     /// How it was shut down.
     pub shutdown: Shutdown,
+    /// The result of [`sync_before_recovery`].
+    pub is_synced: bool,
     /// How much an unclean start may verify beyond what it must, in equal shares per log.
     pub whole_bytes: u64,
     /// The wall clock.
@@ -65,6 +69,16 @@ pub fn expected_replica(
         topic_id: topic.id,
         topic_partition: name.clone(),
     })
+}
+
+/// Makes what a killed process left in the page cache durable with one sync, where it replaces two for each of many `logs`.
+/// Returns whether it did.
+pub fn sync_before_recovery(dir: &LogDir, shutdown: Shutdown, logs: usize) -> Result<bool, OpenError> {
+    let is_wanted = shutdown == Shutdown::Unclean && logs > FEW_LOGS && dir.can_sync_file_system();
+    if is_wanted {
+        dir.sync_file_system().map_err(OpenError::at(dir.path()))?;
+    }
+    Ok(is_wanted)
 }
 
 impl Recovery<'_> {
@@ -128,7 +142,8 @@ impl Recovery<'_> {
         offset_of(&self.checkpoints.high_watermarks, partition)
     }
 
-    /// Recovers a log, replays the journal into it and syncs it (M10). `repaired` is called before the sync, which may fail.
+    /// Recovers a log whose fate is [`Fate::Open`], replays the journal into it and syncs it (M10). `repaired` is called before the
+    /// sync, which may fail.
     pub fn open(
         &self,
         folder: &PartitionFolder,
@@ -150,17 +165,25 @@ impl Recovery<'_> {
             shutdown: self.shutdown,
         };
         // The topic may have changed to `fsync` since its last records were written.
-        let was_cached = durability == Durability::PageCache || EarlyMark::exists(&*place.disk, &place.dir);
+        let was_cached =
+            || durability == Durability::PageCache || EarlyMark::exists(&*place.disk, &place.dir);
+        let high_watermark = self.high_watermark(partition);
         let known = Known {
             journal: &self.journal.rows(key),
-            committed: match was_cached {
-                false => self.high_watermark(partition),
+            committed: match high_watermark > checkpoint.recovery_point && was_cached() {
+                false => high_watermark,
                 // Above the recovery point, a power failure may take what was acknowledged: that is no corruption.
-                true => self.high_watermark(partition).min(checkpoint.recovery_point),
+                true => checkpoint.recovery_point,
             },
             whole_bytes: self.whole_bytes / all.recovery_points.len().max(1) as u64,
         };
-        let (mut log, report) = Log::open_known(place, checkpoint, config, known, self.now_ms)?;
+        let inspected = Inspected {
+            topic_id: Some(key.topic_id),
+            // This log may be the first that was found on another file system.
+            is_synced: self.is_synced && !self.dir.spans_file_systems(),
+        };
+        let (mut log, report) =
+            Log::open_inspected(place, inspected, checkpoint, config, known, self.now_ms)?;
         repaired(&log, &report);
         if let Some(unsynced) = log.dirty() {
             if !Plant::BelieveTheCache.is_planted() {

@@ -28,7 +28,7 @@ pub use log::SealedSegment;
 pub use log::{
     AbortedTransaction, ActiveProducer, AnnouncedCut, AppendError, Appended, BatchOutline, COUNTED_EARLY,
     CleanupPolicy, ClosingLog, CompressedCheck, CopyStep, CutTicket, DeletedSegments, EpochEnd, FirstBatch,
-    JudgedBatches, Known, Log, LogCheckpoint, LogConfig, LogCopy, LogOutline, LogPlace, LogReader,
+    Inspected, JudgedBatches, Known, Log, LogCheckpoint, LogConfig, LogCopy, LogOutline, LogPlace, LogReader,
     LogToClean, LogToCopy, MoveError, OpenError, OpenTransaction, Origin, Piece, Read, ReadError,
     RecordFault, RecoveryReport, Shutdown, StagedResumePoint, Tail, TimestampOffset, Unsynced, WholeCopy,
     full_disk_remedy,

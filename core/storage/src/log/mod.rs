@@ -54,7 +54,7 @@ use deferral::Deferral;
 use disk::Disk;
 use durability::Durability;
 pub use durability::Unsynced;
-pub use open::{Known, LogCheckpoint, LogPlace, RecoveryReport};
+pub use open::{Inspected, Known, LogCheckpoint, LogPlace, RecoveryReport};
 pub use outline::{BatchOutline, LogOutline};
 pub use reader::{FirstBatch, LogReader, Read, TimestampOffset};
 pub use resume::StagedResumePoint;

@@ -53,6 +53,15 @@ pub struct Known<'a> {
     pub whole_bytes: u64,
 }
 
+/// What the caller has already done for a log that it opens.
+#[derive(Clone, Copy, Debug)]
+pub struct Inspected {
+    /// What `partition.metadata` says.
+    pub topic_id: Option<Uuid>,
+    /// Whether the log's file system was synced since the log was last changed. Recovery then syncs only what it changes or doubts.
+    pub is_synced: bool,
+}
+
 /// What opening a log had to repair.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RecoveryReport {
@@ -191,6 +200,22 @@ impl Log {
         place: LogPlace,
         checkpoint: LogCheckpoint,
         config: Arc<LogConfig>,
+        known: Known<'_>,
+        now_ms: i64,
+    ) -> Result<(Log, RecoveryReport), OpenError> {
+        let inspected = Inspected {
+            topic_id: PartitionMetadata::read(&*place.disk, &place.dir)?.map(|metadata| metadata.topic_id),
+            is_synced: false,
+        };
+        Log::open_inspected(place, inspected, checkpoint, config, known, now_ms)
+    }
+
+    /// [`Log::open_known`] for a start with many logs.
+    pub fn open_inspected(
+        place: LogPlace,
+        inspected: Inspected,
+        checkpoint: LogCheckpoint,
+        config: Arc<LogConfig>,
         Known {
             journal,
             committed,
@@ -198,10 +223,9 @@ impl Log {
         }: Known<'_>,
         now_ms: i64,
     ) -> Result<(Log, RecoveryReport), OpenError> {
-        let topic_id = PartitionMetadata::read(&*place.disk, &place.dir)?.map(|metadata| metadata.topic_id);
         let path = place.dir.clone();
         let failed = |error| OpenError::from_read(&path, error);
-        let mut opening = Opening::new(place, config, now_ms);
+        let mut opening = Opening::new(place, inspected, config, now_ms);
         let journal_from = journal.first_base();
         opening.compacted_upto = checkpoint.compacted_upto;
         let checkpoint = match journal_from {
@@ -229,7 +253,7 @@ impl Log {
             log_start_offset: journal_from.map_or(start, |_| Offset::ZERO),
             ..checkpoint
         };
-        let (mut log, mut report) = opening.finish(checkpoint, topic_id).map_err(failed)?;
+        let (mut log, mut report) = opening.finish(checkpoint, inspected.topic_id).map_err(failed)?;
         log.abandon_leap().map_err(|error| failed(error.into()))?;
         if journal_from.is_none() {
             return Ok((log, report));

@@ -14,7 +14,7 @@ use planted::Plant;
 
 use super::cleaned::Gate;
 use super::durability::Durability;
-use super::open::{LogCheckpoint, LogPlace, RecoveryReport};
+use super::open::{Inspected, LogCheckpoint, LogPlace, RecoveryReport};
 use super::replay::{ProducersAt, Rebuild, Replay, drop_snapshots, drop_snapshots_above};
 use super::resume::{RESUME_FILE, decode_point};
 use super::{Log, LogConfig, LogReader, ReadError, Shutdown, WriteState};
@@ -59,12 +59,14 @@ pub(super) struct Opening {
     pub(super) whole_bytes: u64,
     /// Files that were written here and are not durable.
     files: Vec<Arc<dyn DiskFile>>,
-    /// Whether recovery has synced the directory, and no snapshot or segment came or went since.
+    /// Whether the directory was synced, and no file came or went since.
     are_names_synced: bool,
+    /// See [`Inspected::is_synced`].
+    was_synced: bool,
 }
 
 impl Opening {
-    pub(super) fn new(place: LogPlace, config: Arc<LogConfig>, now_ms: i64) -> Opening {
+    pub(super) fn new(place: LogPlace, inspected: Inspected, config: Arc<LogConfig>, now_ms: i64) -> Opening {
         let dir: Arc<Path> = Arc::from(place.dir.as_path());
         Opening {
             epochs: LeaderEpochs::empty(dir.join(EPOCH_FILE)),
@@ -83,7 +85,8 @@ impl Opening {
             committed: Offset::ZERO,
             whole_bytes: 0,
             files: Vec::new(),
-            are_names_synced: false,
+            are_names_synced: inspected.is_synced,
+            was_synced: inspected.is_synced,
         }
     }
 
@@ -103,6 +106,7 @@ impl Opening {
     pub(super) fn tidy_folder(&mut self) -> Result<(), ReadError> {
         let disk = Arc::clone(&self.place.disk);
         let mut names = self.names()?;
+        let listed = names.len();
         self.undo_swaps(&mut names)?;
         names.retain(|name| {
             let leftover = [".deleted", CLEANED, ".tmp"]
@@ -110,6 +114,7 @@ impl Opening {
                 .any(|ending| name.ends_with(ending));
             !leftover || disk.remove_file(&self.dir.join(name)).is_err()
         });
+        self.are_names_synced &= names.len() == listed && !names.iter().any(|name| name.ends_with(SWAP));
         if let Some(mut swap) = Swap::interrupted(&disk, &self.dir, &names)? {
             swap.finish()?;
             names = self.names()?;
@@ -126,7 +131,10 @@ impl Opening {
                 }
                 FileKind::Snapshot => self.snapshots.push(base),
                 _ if has_log => {}
-                orphan => disk.remove_file(&SegmentFiles::new(&self.dir, base).path(orphan))?,
+                orphan => {
+                    self.are_names_synced = false;
+                    disk.remove_file(&SegmentFiles::new(&self.dir, base).path(orphan))?;
+                }
             }
         }
         Ok(())
@@ -380,7 +388,12 @@ impl Opening {
         self.check_indexes(first)?;
         self.check_joins(first)?;
         let point = self.resume_point(first, recovery_point)?;
-        self.place.disk.sync_dir(&self.dir)?;
+        // Rebuilding an index may also have removed a damaged snapshot.
+        let is_rebuilt = self.report.rebuilt_indexes > 0;
+        let is_point_removed = self.has_resume_point && point.is_none();
+        if !self.are_names_synced || is_rebuilt || is_point_removed {
+            self.place.disk.sync_dir(&self.dir)?;
+        }
         let sound_upto = recovery_point.max(base);
         self.are_names_synced = self.snapshots.iter().all(|taken| *taken <= sound_upto);
         if !self.are_names_synced {
@@ -393,7 +406,10 @@ impl Opening {
                 Rebuild::resumed(replay, state, progress.next_offset, sound_upto)?,
                 Some(progress),
             ),
-            None => (Rebuild::new(replay, base, sound_upto)?, None),
+            None => {
+                let snapshots = (self.are_names_synced && !is_rebuilt).then(|| self.snapshots.clone());
+                (Rebuild::new(replay, snapshots, base, sound_upto)?, None)
+            }
         };
         for index in first..self.segments.len() {
             let Some(segment) = self.segments.get(index).cloned() else {
@@ -485,6 +501,7 @@ impl Opening {
             },
             committed: self.committed,
             doubted_from: Some(recovery_point),
+            is_synced: self.was_synced,
         };
         // As a follower has it: a gap that is not compaction's belongs to the epoch behind it.
         let mut reached = match self.report.recovered_segments {

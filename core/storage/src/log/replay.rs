@@ -149,9 +149,15 @@ pub(super) struct Rebuild {
 }
 
 impl Rebuild {
-    /// Before the segment at `base` is read. Snapshots up to `sound_upto` are of this log.
-    pub(super) fn new(replay: Replay, base: Offset, sound_upto: Offset) -> Result<Rebuild, ReadError> {
-        let snapshots = snapshot_offsets(&*replay.disk, &replay.dir)?;
+    /// Before the segment at `base` is read. Snapshots up to `sound_upto` are of this log. Without `snapshots`, the offsets of all
+    /// that exist, the directory is listed.
+    pub(super) fn new(
+        replay: Replay,
+        snapshots: Option<Vec<Offset>>,
+        base: Offset,
+        sound_upto: Offset,
+    ) -> Result<Rebuild, ReadError> {
+        let snapshots = snapshots.map_or_else(|| snapshot_offsets(&*replay.disk, &replay.dir), Ok)?;
         let (older, newer) = snapshots.iter().partition(|taken| **taken <= base);
         let newest = replay.newest_of(newer, sound_upto)?;
         let from_snapshot = (newest.snapshot_offset > Some(base)).then_some(newest);

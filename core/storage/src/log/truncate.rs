@@ -177,6 +177,7 @@ impl Log {
             checksums: Checksums::Skipped,
             committed: self.view.log_end_offset,
             doubted_from: None,
+            is_synced: false,
         };
         let replay = Replay {
             disk: Arc::clone(&self.place.disk),
@@ -188,7 +189,7 @@ impl Log {
             expiration_ms: self.config.producer_id_expiration_ms,
         };
         let end = self.view.log_end_offset;
-        let mut rebuild = Rebuild::new(replay, segment.base_offset(), end)?;
+        let mut rebuild = Rebuild::new(replay, None, segment.base_offset(), end)?;
         let recovered =
             segment.recover(segment.beginning(), &how, |entry, file| rebuild.take(entry, file))?;
         if let Some((_, fault)) = recovered.cut {

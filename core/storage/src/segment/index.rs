@@ -177,19 +177,23 @@ impl<E: IndexEntry> ActiveIndex<E> {
         }
     }
 
-    /// The index that a file holds after a clean end: only its newest entries are read.
-    pub(crate) fn load(file: &dyn DiskFile) -> io::Result<ActiveIndex<E>> {
-        let count = usize::try_from(file.len()? / E::SIZE as u64).map_err(io::Error::other)?;
+    /// The index that a file holds after a clean end: only its newest entries are read. `None` if it ends inside an entry.
+    pub(crate) fn load(file: &dyn DiskFile) -> io::Result<Option<ActiveIndex<E>>> {
+        let length = usize::try_from(file.len()?).map_err(io::Error::other)?;
+        if length % E::SIZE != 0 {
+            return Ok(None);
+        }
+        let count = length / E::SIZE;
         let dropped = count.saturating_sub(PORTION);
         let mut content = vec![0; (count - dropped) * E::SIZE];
         file.read_exact_at(&mut content, (dropped * E::SIZE) as u64)?;
         let entries = decode_entries(&content);
-        Ok(ActiveIndex {
+        Ok(Some(ActiveIndex {
             dropped,
             marks: Vec::new(),
             written: dropped + entries.len(),
             entries,
-        })
+        }))
     }
 
     /// What is in memory: the newest entries of the file, and those that it lacks.
@@ -403,7 +407,7 @@ mod tests {
     #[test]
     fn an_index_that_was_read_from_its_file_finds_the_same() {
         let (_, file) = written();
-        let index = ActiveIndex::load(&*file).unwrap();
+        let index = ActiveIndex::load(&*file).unwrap().unwrap();
         assert!(matches!(index.floor(7), Floor::InFile(_)));
         for number in 0..10 * PORTION as u32 {
             assert_eq!(found(&index, &*file, 10 * number + 5), Some(entry(number)));

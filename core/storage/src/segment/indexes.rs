@@ -94,13 +94,15 @@ impl Indexes {
         let (Some(offsets), Some(times)) = (open(&files.offset_index())?, open(&files.time_index())?) else {
             return Ok(None);
         };
-        let odd = offsets.len()? % OffsetEntry::SIZE as u64 + times.len()? % TimeEntry::SIZE as u64;
-        if odd > 0 {
+        let (Some(offsets), Some(times)) = (ActiveIndex::load(&*offsets)?, ActiveIndex::load(&*times)?)
+        else {
             return Ok(None);
-        }
-        let mut indexes = Indexes::new(files.base_offset);
-        indexes.offsets = ActiveIndex::load(&*offsets)?;
-        indexes.times = ActiveIndex::load(&*times)?;
+        };
+        let mut indexes = Indexes {
+            offsets,
+            times,
+            ..Indexes::new(files.base_offset)
+        };
         let last = indexes.times.last();
         indexes.largest = last.map(|entry| {
             (

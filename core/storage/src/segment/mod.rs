@@ -476,6 +476,7 @@ impl Segment {
             if doubted_from.take_if(|from| reached(*from)).is_some() {
                 // Eviction would take the pages before the position too, which are not in doubt.
                 match step {
+                    Step::End if how.is_synced => break None,
                     Step::End => file.sync_data()?,
                     Step::Entry(_) | Step::Broken(_) => file.reload(position)?,
                 }
@@ -699,6 +700,8 @@ pub(crate) struct RecoverHow {
     pub(crate) committed: Offset,
     /// From this offset on, what the cache shows may not be what the disk holds.
     pub(crate) doubted_from: Option<Offset>,
+    /// Whether the length of the file is known to be durable.
+    pub(crate) is_synced: bool,
 }
 
 /// Whether a scan computes checksums: not of what this process has written itself.

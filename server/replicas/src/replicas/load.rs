@@ -18,7 +18,7 @@ use broker_runtime::descriptors::Descriptors;
 use metadata::Image;
 use model::{BrokerId, TopicPartition, Uuid};
 use node::early_mark::EarlyMark;
-use node::recovery::{Fate, Recovery, expected_replica, lacks_descriptors};
+use node::recovery::{Fate, Recovery, expected_replica, lacks_descriptors, sync_before_recovery};
 use parking_lot::Mutex;
 use storage::{
     Checkpoints, FolderKind, JournalContent, JournalKey, LastShutdown, Log, OpenError, PartitionFolder,
@@ -42,6 +42,7 @@ const LOADING: usize = 8;
 struct DirLoad<'a> {
     dir: &'a Arc<HostedDir>,
     last_shutdown: LastShutdown,
+    is_synced: bool,
     checkpoints: Checkpoints,
     image: &'a Image,
     node: &'a NodeConfig,
@@ -213,6 +214,7 @@ fn load_dir(
         is_journal_left: AtomicBool::new(!journal.damage().is_empty()),
         journal,
         last_shutdown,
+        is_synced: sync_before_recovery(log_dir, last_shutdown.shutdown, folders.len())?,
         repairs: Mutex::new(Repairs::new(path, last_shutdown.shutdown)),
         checkpoints,
         image: &open.image,
@@ -342,6 +344,7 @@ impl DirLoad<'_> {
             checkpoints: &self.checkpoints,
             journal: &self.journal,
             shutdown: self.last_shutdown.shutdown,
+            is_synced: self.is_synced,
             whole_bytes: WHOLE_BYTES,
             now_ms: self.now_ms,
         }

@@ -579,3 +579,43 @@ fn creating_a_log_refuses_a_directory_that_holds_records() {
     let (log, _) = reopen(&disk, small(), Shutdown::Unclean, 0);
     assert_eq!(contents(&log), [(0, "kept".to_owned())]);
 }
+
+/// Recovers a log whose file system was synced; the number of syncs that took.
+fn syncs_of_recovery(disk: &SimDisk, end: i64) -> u64 {
+    let inspected = Inspected {
+        topic_id: None,
+        is_synced: true,
+    };
+    let checkpoint = LogCheckpoint {
+        recovery_point: Offset(end),
+        log_start_offset: Offset::ZERO,
+        compacted_upto: Offset::ZERO,
+        shutdown: Shutdown::Unclean,
+    };
+    let known = Known {
+        whole_bytes: 0,
+        journal: &Default::default(),
+        committed: Offset(end),
+    };
+    let before = disk.sync_count();
+    let (log, _) =
+        Log::open_inspected(place(disk), inspected, checkpoint, small().into(), known, NOW).unwrap();
+    assert!(log.dirty().is_none() || log.log_end_offset() > Offset(end));
+    disk.sync_count() - before
+}
+
+#[test]
+fn after_a_sync_of_the_file_system_recovery_syncs_only_what_it_changes_or_doubts() {
+    let disk = SimDisk::new(1);
+    let (_, end) = left(&disk);
+    assert_eq!(syncs_of_recovery(&disk, end), 0);
+    for removed in ["x.tmp", "00000000000000000999.index", "gracchus-resume-point"] {
+        disk.replace(&path(removed), b"").unwrap();
+        assert_eq!(syncs_of_recovery(&disk, end), 1, "{removed}");
+        assert!(!disk.exists(&path(removed)).unwrap());
+    }
+    assert!(
+        syncs_of_recovery(&disk, end - 1) > 0,
+        "a batch above the recovery point is read from the disk"
+    );
+}

@@ -16,7 +16,7 @@ use node::checkpoints::{Checkpoint, Checkpointed, finish_deletion};
 use node::directories::{DirSlot as _, Doubts, Placement, superseded};
 use node::early_mark::EarlyMark;
 use node::kept::OpenedDir;
-use node::recovery::{Fate, Recovery, expected_replica};
+use node::recovery::{Fate, Recovery, expected_replica, sync_before_recovery};
 use node::sequences::RefusedBatches;
 use planted::Plant;
 use replication::{Durability, Replica, Woken};
@@ -211,16 +211,19 @@ impl Logs {
         if let Some(damage) = journal.damage().first() {
             return Err(Halt(format!("a journal that nothing happened to: {damage}")));
         }
+        let folders = dir.partition_folders().map_err(halt)?;
         let recovery = Recovery {
             dir,
             checkpoints: &checkpoints,
             journal: &journal,
             shutdown,
+            // Half of the starts sync file by file, as on an old kernel.
+            is_synced: now_ms % 2 == 0 && sync_before_recovery(dir, shutdown, folders.len()).map_err(halt)?,
             whole_bytes: one_of(&mut self.entropy, [0, 10_000, 1 << 30]),
             now_ms: log_time(now_ms),
         };
         let mut found = Partitions::new();
-        for folder in dir.partition_folders().map_err(halt)? {
+        for folder in folders {
             let key = expected_replica(image, self.broker, &folder.topic_partition, &elsewhere);
             match (recovery.fate(&folder, key.as_ref()).map_err(halt)?, key) {
                 (Fate::Open, Some(key)) => {
