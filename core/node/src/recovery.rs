@@ -72,13 +72,12 @@ pub fn expected_replica(
 }
 
 /// Makes what a killed process left in the page cache durable with one sync, where it replaces two for each of many `logs`.
-/// Returns whether it did.
-pub fn sync_before_recovery(dir: &LogDir, shutdown: Shutdown, logs: usize) -> Result<bool, OpenError> {
-    let is_wanted = shutdown == Shutdown::Unclean && logs > FEW_LOGS && dir.can_sync_file_system();
-    if is_wanted {
-        dir.sync_file_system().map_err(OpenError::at(dir.path()))?;
-    }
-    Ok(is_wanted)
+/// Returns whether it did. A failure may be older than this process, or of another's file: the syncs of each log then decide.
+pub fn sync_before_recovery(dir: &LogDir, shutdown: Shutdown, logs: usize) -> bool {
+    shutdown == Shutdown::Unclean
+        && logs > FEW_LOGS
+        && dir.can_sync_file_system()
+        && dir.sync_file_system().is_ok()
 }
 
 impl Recovery<'_> {
@@ -203,4 +202,27 @@ fn offset_of(offsets: &OffsetMap, partition: &TopicPartition) -> Offset {
 /// Whether the process is out of file descriptors, and nothing is wrong with the log.
 pub fn lacks_descriptors(error: &OpenError) -> bool {
     matches!(error, OpenError::Disk { error, .. } if matches!(Shortage::behind(error), Some(Shortage::Descriptors | Shortage::Memory)))
+}
+
+#[cfg(test)]
+mod tests {
+    use storage::{SimDisk, SimFaults};
+
+    use super::*;
+
+    #[test]
+    fn only_an_unclean_start_of_many_logs_relies_on_a_sync_of_the_file_system_that_succeeds() {
+        let disk = SimDisk::new(1);
+        let dir = LogDir::open(Arc::new(disk.clone()), "/data".as_ref()).unwrap();
+        let before = disk.sync_count();
+        assert!(!sync_before_recovery(&dir, Shutdown::Clean, 100));
+        assert!(!sync_before_recovery(&dir, Shutdown::Unclean, FEW_LOGS));
+        assert!(sync_before_recovery(&dir, Shutdown::Unclean, 100));
+        assert_eq!(disk.sync_count(), before + 1);
+        disk.set_faults(SimFaults {
+            sync_errors: 1_000_000,
+            ..SimFaults::default()
+        });
+        assert!(!sync_before_recovery(&dir, Shutdown::Unclean, 100));
+    }
 }

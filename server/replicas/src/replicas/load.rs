@@ -214,7 +214,7 @@ fn load_dir(
         is_journal_left: AtomicBool::new(!journal.damage().is_empty()),
         journal,
         last_shutdown,
-        is_synced: sync_before_recovery(log_dir, last_shutdown.shutdown, folders.len())?,
+        is_synced: sync_before_recovery(log_dir, last_shutdown.shutdown, folders.len()),
         repairs: Mutex::new(Repairs::new(path, last_shutdown.shutdown)),
         checkpoints,
         image: &open.image,
