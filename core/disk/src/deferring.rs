@@ -203,10 +203,17 @@ impl DeferringFile {
 
     /// Writes deferred chunks to the file. After an error they stay deferred.
     pub(super) fn write_out(&self, extent: Extent) -> io::Result<()> {
+        let lacks_space = |error: &io::Error| Shortage::behind(error) == Some(Shortage::Space);
         match self.try_write_out(extent) {
-            Err(error) if Shortage::behind(&error) == Some(Shortage::Space) => {
+            Err(error) if lacks_space(&error) => {
+                // Taken first: the next reserve has a deadline of its own.
+                let wait = self.buffers.space_wait();
                 let is_first = self.buffers.release_reserve();
-                self.try_write_out(Extent::All)?;
+                while let Err(error) = self.try_write_out(Extent::All) {
+                    if !(lacks_space(&error) && wait.as_ref().is_some_and(|wait| wait.pause())) {
+                        return Err(error);
+                    }
+                }
                 // The other files need the freed space before new appends take it.
                 if is_first {
                     self.buffers.write_all()
@@ -369,7 +376,7 @@ impl DiskFile for DeferringFile {
 mod tests {
     use std::path::Path;
 
-    use super::super::{Disk, Random, RealDisk, SimDisk, SimFaults};
+    use super::super::{Disk, Random, RealDisk, SimDisk, SimFaults, SpaceWait};
     use super::*;
 
     fn open(
@@ -549,5 +556,36 @@ mod tests {
         assert_eq!(disk.len(Path::new("/data/other")).unwrap(), 10_000);
         append(&one, 10_000).unwrap();
         assert_eq!(disk.len(Path::new("/data/one")).unwrap(), 20_000);
+    }
+
+    /// Frees the disk during the last of so many pauses.
+    #[derive(Debug)]
+    struct FreedAfter(SimDisk, Mutex<u32>);
+
+    impl SpaceWait for FreedAfter {
+        fn pause(&self) -> bool {
+            let mut left = locked(&self.1);
+            if *left == 1 {
+                self.0.set_faults(SimFaults::default());
+            }
+            left.checked_sub(1).map(|fewer| *left = fewer).is_some()
+        }
+    }
+
+    #[test]
+    fn deferred_bytes_wait_for_space_when_another_process_has_taken_the_reserve() {
+        let disk = SimDisk::new(1);
+        let (file, buffers) = open(&disk, Path::new("/log"), 16, 4096);
+        buffers.hold_reserve(());
+        file.append_deferred(&[IoSlice::new(&[7; 10_000])], 0).unwrap();
+        disk.set_faults(SimFaults {
+            capacity: disk.used(),
+            ..SimFaults::default()
+        });
+        buffers.set_space_wait(FreedAfter(disk.clone(), Mutex::new(0)));
+        assert!(file.sync_data().is_err(), "the wait has timed out");
+        buffers.set_space_wait(FreedAfter(disk.clone(), Mutex::new(3)));
+        file.sync_data().unwrap();
+        assert_eq!(disk.read(Path::new("/log")).unwrap(), [7; 10_000]);
     }
 }

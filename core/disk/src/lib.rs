@@ -34,7 +34,7 @@ pub use real::RealDisk;
 pub use revocable::{RevocableDisk, out_of_use};
 pub use shortage::Shortage;
 pub use sim::{SimDisk, SimFaults};
-pub use write_buffers::WriteBuffers;
+pub use write_buffers::{SpaceWait, WriteBuffers};
 
 /// What positions, lengths and addresses are multiples of for a file from [`Disk::open_uncached`] or [`DiskFile::direct`].
 pub const UNCACHED_ALIGNMENT: usize = 4096;

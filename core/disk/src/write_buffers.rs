@@ -23,6 +23,13 @@ pub struct WriteBuffers {
     /// The chunks that have filled up since the last [`WriteBuffers::write_full`].
     filled: AtomicUsize,
     reserve: Mutex<Option<Reserve>>,
+    space_wait: Mutex<Option<Arc<dyn SpaceWait>>>,
+}
+
+/// How long deferred bytes wait for disk space after another process has taken the released reserve.
+pub trait SpaceWait: fmt::Debug + Send + Sync {
+    /// Pauses before the next attempt to write. Returns `false` to fail the write instead.
+    fn pause(&self) -> bool;
 }
 
 /// Disk space that is freed by dropping it.
@@ -80,7 +87,16 @@ impl WriteBuffers {
         *locked(&self.reserve) = Some(Box::new(reserve));
     }
 
-    /// Whether that space is still held.
+    /// Without this, a write fails at once if the released reserve is not enough.
+    pub fn set_space_wait(&self, wait: impl SpaceWait + 'static) {
+        *locked(&self.space_wait) = Some(Arc::new(wait));
+    }
+
+    pub(super) fn space_wait(&self) -> Option<Arc<dyn SpaceWait>> {
+        locked(&self.space_wait).clone()
+    }
+
+    /// Whether the reserve is still held.
     pub fn has_reserve(&self) -> bool {
         locked(&self.reserve).is_some()
     }

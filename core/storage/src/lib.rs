@@ -17,7 +17,8 @@ mod shutdown;
 pub use checkpoint::{CheckpointError, OffsetMap, parse_offsets, render_offsets};
 pub use cleaner::{CleanError, CleanProgress, Cleaned, CleanerLimits, Cleaning, Dirt};
 pub use disk::{
-    DirEntry, DirLock, Disk, DiskFile, Random, RealDisk, Shortage, SimDisk, SimFaults, WriteBuffers,
+    DirEntry, DirLock, Disk, DiskFile, Random, RealDisk, Shortage, SimDisk, SimFaults, SpaceWait,
+    WriteBuffers,
 };
 pub use epochs::{EpochStart, parse_epochs};
 pub use journal::{

@@ -4,12 +4,13 @@
 use std::io;
 use std::os::fd::OwnedFd;
 use std::path::Path;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 use replication::Acks;
-use storage::{Log, Shortage};
+use storage::{Log, Shortage, SpaceWait};
 
 use super::ballast::allocate_unnamed;
 use super::dir::HostedDir;
@@ -26,6 +27,9 @@ const FREE_BYTES_MIN: u64 = 1 << 30;
 const DEFERRED_MAX: Duration = Duration::from_secs(1);
 /// Under a quota, a failing attempt to reserve space briefly takes what is left from other writes.
 const RESERVE_BACKOFF: Duration = Duration::from_secs(60);
+/// How long deferred appends wait for disk space before their directory fails. The waiter may hold a partition's lock.
+const SPACE_TIMEOUT: Duration = Duration::from_secs(10);
+const SPACE_BACKOFF: Duration = Duration::from_millis(20);
 
 /// The state of the thread.
 pub(super) struct LogWriter {
@@ -62,6 +66,20 @@ impl Drop for Reserve {
     fn drop(&mut self) {
         // XFS frees the blocks of a closed file only in the background.
         let _ = rustix::fs::ftruncate(&self.0, 0);
+    }
+}
+
+/// One deadline for all files of a directory, counted from the first pause.
+#[derive(Debug, Default)]
+struct SpaceDeadline(OnceLock<Instant>);
+
+impl SpaceWait for SpaceDeadline {
+    fn pause(&self) -> bool {
+        let is_in_time = Instant::now() < *self.0.get_or_init(|| Instant::now() + SPACE_TIMEOUT);
+        if is_in_time {
+            std::thread::sleep(SPACE_BACKOFF);
+        }
+        is_in_time
     }
 }
 
@@ -118,7 +136,10 @@ impl HostedDir {
         let mut retry_at = self.log_writer.reserve_retry_at.lock();
         if !buffers.has_reserve() && buffers.is_empty() && now >= *retry_at {
             match allocate(self.log_dir().path(), (2 * chunks * CHUNK_BYTES) as u64) {
-                Ok(file) => buffers.hold_reserve(Reserve(file)),
+                Ok(file) => {
+                    buffers.set_space_wait(SpaceDeadline::default());
+                    buffers.hold_reserve(Reserve(file));
+                }
                 Err(error) if Shortage::behind(&error).is_some() => *retry_at = now + RESERVE_BACKOFF,
                 Err(error) => return Err(error),
             }
@@ -252,5 +273,12 @@ mod tests {
             dir.log_dir().write_buffers().has_reserve()
         };
         assert_eq!([1, 59, 60].map(is_reserved), [false, false, true]);
+    }
+
+    #[test]
+    fn the_wait_for_disk_space_begins_with_the_first_pause_and_ends_at_its_deadline() {
+        let deadline = SpaceDeadline::default();
+        assert!(deadline.0.get().is_none() && deadline.pause());
+        assert!(!SpaceDeadline(Instant::now().into()).pause());
     }
 }
