@@ -24,6 +24,7 @@ use std::path::Path;
 use wire::records::crc32c;
 
 use super::entry::PAGE;
+use super::witness;
 use disk::{Disk, DiskFile, is_no_file};
 
 /// The file beside the two.
@@ -52,6 +53,8 @@ pub(super) struct Mark {
 pub(super) enum Noted {
     /// There is none: no journal was in use, or one was only being made.
     Nothing,
+    /// There is none, although a journal was in use.
+    Missing,
     Closed,
     Mark(Mark),
     Unreadable,
@@ -120,7 +123,10 @@ impl Mark {
 impl Noted {
     pub(super) fn read(disk: &dyn Disk, dir: &Path) -> io::Result<Noted> {
         let file = match disk.open_read(&dir.join(NOTE)) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Noted::Nothing),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                let is_lost = witness::expects_journal(disk, dir)?;
+                return Ok(if is_lost { Noted::Missing } else { Noted::Nothing });
+            }
             Err(error) if is_no_file(&error) => return Ok(Noted::Unreadable),
             opened => opened?,
         };

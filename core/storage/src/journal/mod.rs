@@ -40,6 +40,7 @@ mod replay;
 mod tail;
 #[cfg(test)]
 mod tests;
+pub(crate) mod witness;
 
 use std::collections::BTreeSet;
 use std::io::{self, IoSlice};
@@ -135,6 +136,7 @@ impl Journal {
             disk.sync_dir(dir)?;
             // From here on both have to be there.
             disk.replace(&dir.join(NOTE), &mark.page())?;
+            witness::write(disk, dir)?;
             Ok(Journal {
                 halves,
                 note: disk.open(&dir.join(NOTE))?,
@@ -252,6 +254,7 @@ impl Journal {
 
     /// Removes the files, durably. All that they hold is durable in the segments.
     pub fn remove(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+        witness::remove(disk, dir)?;
         let note = dir.join(NOTE);
         let is_noted = disk.exists(&note)?;
         if is_noted {

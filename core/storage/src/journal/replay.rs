@@ -13,7 +13,7 @@ use model::Offset;
 
 use super::entry::{self, FIXED, InRound, JournalHead, JournalKey, JournalKind};
 use super::mark::{Mark, NOTE, Noted};
-use super::{Journal, NAMES, PAGE, pages};
+use super::{Journal, NAMES, PAGE, pages, witness};
 use disk::{Disk, DiskFile, is_no_file};
 
 /// Entries whose partition could not be opened when the journal was replayed.
@@ -379,8 +379,10 @@ impl JournalContent {
         }
         let noted = Noted::read(disk, dir).map_err(in_file(NOTE))?;
         let files = [File::open(disk, dir, NAMES[0])?, File::open(disk, dir, NAMES[1])?];
-        content.is_present =
-            noted != Noted::Nothing || files.iter().any(Option::is_some) || disk.exists(&dir.join(KEPT))?;
+        content.is_present = !matches!(noted, Noted::Nothing | Noted::Missing)
+            || files.iter().any(Option::is_some)
+            || !content.no_files.is_empty()
+            || disk.exists(&dir.join(KEPT))?;
         if noted == Noted::Closed {
             return Ok(content);
         }
@@ -401,13 +403,16 @@ impl JournalContent {
     fn read_turns(&mut self, files: [Option<File>; 2], noted: Noted, newest: Mark) -> io::Result<()> {
         let mut damage = Vec::new();
         match noted {
-            Noted::Nothing => damage.push(format!("{NOTE} is missing")),
+            Noted::Nothing | Noted::Missing => damage.push(format!("{NOTE} is missing")),
             Noted::Unreadable => damage.push(format!("{NOTE} is corrupt")),
             _ => {}
         }
+        // Without the small file, a file that has lost its mark may have had a later turn.
+        let is_unmarked = |file: &Option<File>| file.as_ref().is_none_or(|it| it.fault(&newest).is_some());
+        let mut is_in_part = !matches!(noted, Noted::Mark(_)) && files.iter().any(is_unmarked);
         let [before, last] = in_turns(files, &newest, &mut damage)?;
         let mut entries = Vec::new();
-        let mut is_in_part = last.is_none() || before.is_none() && newest.before < newest.first;
+        is_in_part |= last.is_none() || before.is_none() && newest.before < newest.first;
         if let Some(mut file) = before {
             file.reader.expected = Some(newest.before);
             entries = file.entries()?;
@@ -443,13 +448,19 @@ impl JournalContent {
 
     /// Nothing says what the files have to hold.
     fn tell_of_unmarked(&mut self, files: &[Option<File>; 2], noted: Noted) -> io::Result<()> {
-        if noted == Noted::Unreadable {
-            self.damage.push(format!("{NOTE} is corrupt"));
+        match noted {
+            Noted::Missing => self.damage.push(format!("{NOTE} is missing")),
+            Noted::Unreadable => self.damage.push(format!("{NOTE} is corrupt")),
+            _ => {}
         }
-        for file in files.iter().flatten() {
-            // A crash while it was made leaves it blank.
-            if noted == Noted::Unreadable || !file.is_blank().map_err(in_file(file.name))? {
-                self.damage.push(format!("{} has a corrupt header", file.name));
+        for (name, file) in NAMES.iter().zip(files) {
+            match file {
+                // A crash while it was made leaves it blank.
+                Some(file) if noted != Noted::Nothing || !file.is_blank().map_err(in_file(name))? => {
+                    self.damage.push(format!("{name} has a corrupt header"));
+                }
+                None if noted == Noted::Missing => self.damage.push(format!("{name} is missing")),
+                _ => {}
             }
         }
         self.is_in_part |= !self.damage.is_empty();
@@ -506,6 +517,7 @@ impl JournalContent {
         kept: &BTreeSet<JournalKey>,
         replayed: Replayed,
     ) -> io::Result<()> {
+        witness::remove(disk, dir)?;
         // A start that had no room for them left one.
         disk.remove_file_if_there(&dir.join(format!("{KEPT}.tmp")))?;
         disk.remove_file_if_there(&dir.join(format!("{NOTE}.tmp")))?;

@@ -19,6 +19,7 @@ use std::sync::{Arc, Mutex};
 
 use model::{BrokerEpoch, TopicPartition, Uuid};
 
+use crate::journal::witness;
 use crate::log::{OpenError, Shutdown};
 use checkpoints::CheckpointFiles;
 pub use checkpoints::{Arrival, Checkpoints};
@@ -195,6 +196,7 @@ impl LogDir {
                 broker_epoch: None,
             });
         };
+        witness::remove(&*self.disk, &self.path).map_err(OpenError::at(&self.path))?;
         self.disk.remove_file(&path).map_err(OpenError::at(&path))?;
         self.disk
             .sync_dir(&self.path)

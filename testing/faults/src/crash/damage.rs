@@ -19,7 +19,7 @@ pub(crate) struct Damage {
 }
 
 /// All that is tried, in turn.
-pub(crate) const DAMAGES: [Damage; 9] = [
+pub(crate) const DAMAGES: [Damage; 10] = [
     Damage {
         name: "the first page of the half in use is blank",
         told: "has a corrupt header",
@@ -47,6 +47,14 @@ pub(crate) const DAMAGES: [Damage; 9] = [
             HALVES
                 .iter()
                 .try_for_each(|half| Ok(fs::remove_file(data.join(half))?))
+        },
+    },
+    Damage {
+        name: "all three files are gone",
+        told: "gracchus-journal is missing",
+        happen: |data| {
+            let mut files = HALVES.iter().chain(&["gracchus-journal"]);
+            files.try_for_each(|file| Ok(fs::remove_file(data.join(file))?))
         },
     },
     Damage {
@@ -110,7 +118,7 @@ impl Damage {
         let is_kept = HALVES
             .iter()
             .any(|half| data.join(format!("{half}.damaged")).exists());
-        let is_gone = self.name == "both halves are gone";
+        let is_gone = self.name.ends_with(" are gone");
         if !self.told.is_empty() && !is_kept && !is_gone {
             anomalies.push(format!("{}: the files were not kept", self.name));
         }

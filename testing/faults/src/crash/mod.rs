@@ -53,7 +53,7 @@ pub struct Options {
     #[arg(long, default_value_t = 100)]
     cuts: u32,
     /// Rounds after whose power cut, or SIGKILL, something happens to the journal: what is missing has to be told.
-    #[arg(long, default_value_t = 18)]
+    #[arg(long, default_value_t = 20)]
     damaged_journals: u32,
     /// Rounds in which the disk is full for a while. Needs root and loop devices.
     #[arg(long, default_value_t = 30)]

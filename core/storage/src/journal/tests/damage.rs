@@ -1,6 +1,8 @@
 //! What is damage to a whole file, and what a crash may leave.
 
 use super::*;
+use crate::LogDir;
+use crate::shutdown::LIVES;
 use disk::SimFaults;
 
 type Happening = fn(&World, usize);
@@ -250,4 +252,49 @@ fn a_full_disk_keeps_no_journal_from_being_removed() {
     });
     Journal::remove(&world.disk, dir()).unwrap();
     assert!(!has_journal(&world.disk, dir()).unwrap());
+}
+
+#[test]
+fn the_loss_of_the_small_file_with_either_or_both_of_the_others_may_have_cost_records() {
+    for rounds in [1, 3, 5, 8] {
+        for (what, happen) in HAPPENINGS.iter().take(5) {
+            for halves in [0..1, 1..2, 0..2] {
+                let world = with_rounds(rounds);
+                world.disk.remove_file(&dir().join(NOTE)).unwrap();
+                halves.clone().for_each(|index| happen(&world, index));
+                let content = world.content();
+                assert!(content.is_in_part(), "{rounds} {what} {halves:?}");
+                assert_eq!(content.damage()[0], "gracchus-journal is missing");
+                content
+                    .finish(&world.disk, dir(), &BTreeSet::new(), Replayed::InPart)
+                    .unwrap();
+                assert_eq!(world.content().damage(), [""; 0], "it is reported once");
+            }
+        }
+    }
+}
+
+#[test]
+fn a_journal_that_an_earlier_release_has_replayed_and_removed_is_not_missed() {
+    let registers = |it: &LogDir| it.note_lives(None, Some(model::Uuid([2; 16]))).unwrap();
+    let shuts_down = |it: &LogDir| it.mark_clean_shutdown(model::BrokerEpoch(1)).unwrap();
+    let loses_its_epochs = |it: &LogDir| it.disk().remove_file(&dir().join(LIVES)).unwrap();
+    for (then, is_missed) in [
+        (registers as fn(&LogDir), false),
+        (shuts_down, false),
+        (loses_its_epochs, true),
+        (|_| {}, true),
+    ] {
+        let disk = SimDisk::new(1);
+        let log_dir = LogDir::open(std::sync::Arc::new(disk.clone()), dir()).unwrap();
+        log_dir.note_lives(None, Some(model::Uuid([1; 16]))).unwrap();
+        Journal::create(&disk, dir(), BYTES, ENTROPY).unwrap();
+        for name in [NAMES[0], NAMES[1], NOTE] {
+            disk.remove_file(&dir().join(name)).unwrap();
+        }
+        then(&log_dir);
+        log_dir.take_last_shutdown().unwrap();
+        let content = JournalContent::read(&disk, dir()).unwrap();
+        assert_eq!((content.is_in_part(), content.is_present()), (is_missed, false));
+    }
 }

@@ -210,6 +210,19 @@ fn a_journal_that_is_gone_or_overwritten_is_told_with_the_partitions_that_may_la
 }
 
 #[test]
+fn replicas_whose_whole_journal_was_deleted_are_reported_and_may_not_lead() {
+    let (node, ends, said) = after_damage(|data| {
+        for name in ["gracchus-journal", "gracchus-journal-a", "gracchus-journal-b"] {
+            std::fs::remove_file(data.join(name)).unwrap();
+        }
+    });
+    assert_eq!(ends, [0; 6]);
+    let missing = "gracchus-journal is missing; acknowledged records may be lost";
+    assert!(said.contains(missing) && !said.contains(".damaged"), "{said}");
+    assert_eq!(node.fixture.replicas().repairs()[0].lacking.len(), 6);
+}
+
+#[test]
 fn a_journal_without_its_first_page_brings_everything_back_and_is_told() {
     let (_node, ends, said) = after_damage(|data| {
         let half = std::fs::OpenOptions::new()
