@@ -245,8 +245,8 @@ impl DeferringFile {
         Ok(())
     }
 
-    /// Whole pages are written directly and partial ones through the page cache, so no page is written both ways, and the
-    /// file is never longer than its content.
+    /// Whole pages are written directly and partial ones through the page cache, so the file is never longer than its content.
+    /// Where the system's pages are larger than 4 KiB, one may be written both ways; Linux then writes it back and drops it first.
     fn write_chunks(&self, chunks: &[Arc<Chunk>]) -> io::Result<()> {
         let parts = chunks
             .iter()

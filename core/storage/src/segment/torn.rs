@@ -5,8 +5,9 @@
 use std::io;
 
 use model::Offset;
+use wire::records::{BatchError, crc32c};
 
-use super::Scanned;
+use super::{Scanned, verify};
 use disk::DiskFile;
 
 /// The least that a disk writes atomically.
@@ -24,10 +25,18 @@ pub(super) fn may_be_torn(file: &dyn DiskFile, batch: &Scanned, expected: Offset
         // Sound batches have zeros there too: the high bytes of the offset, and the last record's header count.
         let is_offset = end < batch.position + OFFSET_BYTES && batch.base_offset == expected;
         let is_last_byte = position + 1 == batch.end();
-        if !is_offset && !is_last_byte && buffer.iter().all(|byte| *byte == 0) {
-            return Ok(true);
+        if !is_offset && buffer.iter().all(|byte| *byte == 0) {
+            return Ok(!is_last_byte || lacks_only_last_byte(file, batch)?);
         }
         position = end;
     }
     Ok(false)
+}
+
+/// Whether the checksum would hold with another last byte. CRC is linear, so the difference does not depend on the other bytes.
+fn lacks_only_last_byte(file: &dyn DiskFile, batch: &Scanned) -> io::Result<bool> {
+    let Err(BatchError::Checksum { stored, computed }) = verify(file, batch)? else {
+        return Ok(false);
+    };
+    Ok((1..=u8::MAX).any(|byte| crc32c(&[byte]) ^ crc32c(&[0]) == stored ^ computed))
 }

@@ -219,3 +219,18 @@ fn damage_is_recognized_wherever_a_batch_lies_in_its_sectors() {
         assert_eq!(report.damaged_at, Some(Offset(1)), "{length}");
     }
 }
+
+#[test]
+fn a_last_byte_that_was_alone_in_an_unwritten_sector_is_a_torn_write() {
+    let disk = SimDisk::new(1);
+    drop(create(&disk, LogConfig::default()));
+    let mut batches = (0..512).map(|length| batch(&[&"v".repeat(length)]).to_vec());
+    let mut bytes = batches.find(|it| it.len() == 513).unwrap();
+    // The checksum of a batch that ends in a header's value, or is compressed.
+    let checksum = wire::records::crc32c(&[&bytes[21..512], &[7]].concat());
+    bytes[17..21].copy_from_slice(&checksum.to_be_bytes());
+    let segment = Path::new("/data/t-0/00000000000000000000.log");
+    disk.replace(segment, &bytes).unwrap();
+    let (_, report) = reopen(&disk, LogConfig::default(), Shutdown::Unclean, 0);
+    assert_eq!((report.truncated_bytes, report.damaged_at), (513, None));
+}
