@@ -16,7 +16,6 @@ use storage::{
 };
 
 use crate::early_mark::EarlyMark;
-use crate::sync::FEW_LOGS;
 
 /// What becomes of a partition directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,13 +70,17 @@ pub fn expected_replica(
     })
 }
 
-/// Makes what a killed process left in the page cache durable with one sync, where it replaces two for each of many `logs`.
-/// Returns whether it did. A failure may be older than this process, or of another's file: the syncs of each log then decide.
-pub fn sync_before_recovery(dir: &LogDir, shutdown: Shutdown, logs: usize) -> bool {
-    shutdown == Shutdown::Unclean
-        && logs > FEW_LOGS
-        && dir.can_sync_file_system()
-        && dir.sync_file_system().is_ok()
+/// Syncs the file system before any log is written, and returns whether it did. That makes what a killed process left in the page
+/// cache durable at once. It also consumes a write error from before this process, which would fail its first round otherwise; so
+/// a failure is not final, and the syncs of each log decide. A new directory does not wait for other programs' writes.
+pub fn sync_before_recovery(dir: &LogDir, folders: &[PartitionFolder]) -> io::Result<bool> {
+    let has_partitions = folders
+        .iter()
+        .any(|it| &*it.topic_partition.topic != CLUSTER_METADATA);
+    if !has_partitions || !dir.can_sync_file_system() {
+        return Ok(false);
+    }
+    dir.sync_file_system().map(|()| true)
 }
 
 impl Recovery<'_> {
@@ -211,18 +214,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_unclean_start_of_many_logs_relies_on_a_sync_of_the_file_system_that_succeeds() {
+    fn a_directory_with_partitions_is_synced_at_every_start_and_a_failure_is_returned() {
         let disk = SimDisk::new(1);
         let dir = LogDir::open(Arc::new(disk.clone()), "/data".as_ref()).unwrap();
+        let start_with = |path: &str| {
+            dir.disk().create_dir_all(path.as_ref()).unwrap();
+            sync_before_recovery(&dir, &dir.partition_folders().unwrap())
+        };
         let before = disk.sync_count();
-        assert!(!sync_before_recovery(&dir, Shutdown::Clean, 100));
-        assert!(!sync_before_recovery(&dir, Shutdown::Unclean, FEW_LOGS));
-        assert!(sync_before_recovery(&dir, Shutdown::Unclean, 100));
+        assert!(!start_with("/data/__cluster_metadata-0").unwrap());
+        assert!(start_with("/data/orders-0").unwrap());
         assert_eq!(disk.sync_count(), before + 1);
         disk.set_faults(SimFaults {
             sync_errors: 1_000_000,
             ..SimFaults::default()
         });
-        assert!(!sync_before_recovery(&dir, Shutdown::Unclean, 100));
+        assert!(start_with("/data/orders-0").is_err());
     }
 }

@@ -21,8 +21,8 @@ use node::early_mark::EarlyMark;
 use node::recovery::{Fate, Recovery, expected_replica, lacks_descriptors, sync_before_recovery};
 use parking_lot::Mutex;
 use storage::{
-    Checkpoints, FolderKind, JournalContent, JournalKey, LastShutdown, Log, OpenError, PartitionFolder,
-    Replayed, Shutdown,
+    Checkpoints, FolderKind, JournalContent, JournalKey, LastShutdown, Log, LogDir, OpenError,
+    PartitionFolder, Replayed, Shutdown,
 };
 
 use super::dir::{DirHealth, DirShares, Holds, HostedDir};
@@ -214,7 +214,7 @@ fn load_dir(
         is_journal_left: AtomicBool::new(!journal.damage().is_empty()),
         journal,
         last_shutdown,
-        is_synced: sync_before_recovery(log_dir, last_shutdown.shutdown, folders.len()),
+        is_synced: is_synced_at_start(log_dir, &folders),
         repairs: Mutex::new(Repairs::new(path, last_shutdown.shutdown)),
         checkpoints,
         image: &open.image,
@@ -244,7 +244,7 @@ fn load_dir(
         .iter()
         .map(|key| (key.topic_id, key.topic_partition.partition));
     repairs.lacking.extend(unopened);
-    let replayed = match load.is_journal_left.into_inner() {
+    let replayed = match load.is_journal_left.into_inner() && load.journal.is_present() {
         false => Replayed::Whole,
         true => journal_left(&mut repairs, path),
     };
@@ -252,6 +252,17 @@ fn load_dir(
         .finish(disk, path, &kept, replayed)
         .map_err(OpenError::at(path))?;
     Ok((loaded, repairs))
+}
+
+fn is_synced_at_start(dir: &LogDir, folders: &[PartitionFolder]) -> bool {
+    sync_before_recovery(dir, folders).unwrap_or_else(|error| {
+        tracing::warn!(
+            "the file system of log directory {} reported a write error, which may be old or of another \
+             program's file: {error}; each log is synced individually during recovery; check the disk",
+            dir.path().display()
+        );
+        false
+    })
 }
 
 fn journal_left(repairs: &mut Repairs, dir: &Path) -> Replayed {

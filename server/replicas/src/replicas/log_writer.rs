@@ -36,6 +36,7 @@ pub(super) struct LogWriter {
     chunks: usize,
     has_free_space: AtomicBool,
     reserve_retry_at: Mutex<Instant>,
+    has_logged_shortage: AtomicBool,
     is_stopped: Mutex<bool>,
     changed: Condvar,
 }
@@ -47,6 +48,7 @@ impl LogWriter {
             chunks: (NODE_BYTES / dirs.max(1)).max(DIR_BYTES_MIN) / CHUNK_BYTES,
             has_free_space: AtomicBool::new(false),
             reserve_retry_at: Mutex::new(Instant::now()),
+            has_logged_shortage: AtomicBool::new(false),
             is_stopped: Mutex::new(false),
             changed: Condvar::new(),
         }
@@ -112,6 +114,16 @@ impl HostedDir {
             .store(has_free_space, Ordering::Relaxed);
         if !has_free_space {
             self.log_dir().write_buffers().set_limit(0, CHUNK_BYTES);
+            self.log_shortage_once("has less than 1 GiB free");
+        }
+    }
+
+    fn log_shortage_once(&self, shortage: &str) {
+        if !self.log_writer.has_logged_shortage.swap(true, Ordering::Relaxed) {
+            let path = self.log_dir().path().display();
+            tracing::info!(
+                "log directory {path} {shortage}; meanwhile segments are written through the page cache, which costs more CPU"
+            );
         }
     }
 
@@ -140,7 +152,10 @@ impl HostedDir {
                     buffers.set_space_wait(SpaceDeadline::default());
                     buffers.hold_reserve(Reserve(file));
                 }
-                Err(error) if Shortage::behind(&error).is_some() => *retry_at = now + RESERVE_BACKOFF,
+                Err(error) if Shortage::behind(&error).is_some() => {
+                    *retry_at = now + RESERVE_BACKOFF;
+                    self.log_shortage_once(&format!("cannot reserve disk space ({error})"));
+                }
                 Err(error) => return Err(error),
             }
         }
@@ -267,6 +282,7 @@ mod tests {
         dir.limit_deferral(u64::MAX);
         dir.adjust_reserve_at(now, |_, _| Err(rustix::io::Errno::DQUOT.into()))
             .unwrap();
+        assert!(dir.log_writer.has_logged_shortage.load(Ordering::Relaxed));
         let is_reserved = |seconds| {
             dir.adjust_reserve_at(now + Duration::from_secs(seconds), allocate_unnamed)
                 .unwrap();

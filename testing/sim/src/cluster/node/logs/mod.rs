@@ -218,7 +218,7 @@ impl Logs {
             journal: &journal,
             shutdown,
             // Half of the starts sync file by file, as on an old kernel.
-            is_synced: now_ms % 2 == 0 && sync_before_recovery(dir, shutdown, folders.len()),
+            is_synced: now_ms % 2 == 0 && sync_before_recovery(dir, &folders).unwrap_or(false),
             whole_bytes: one_of(&mut self.entropy, [0, 10_000, 1 << 30]),
             now_ms: log_time(now_ms),
         };
