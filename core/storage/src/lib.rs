@@ -22,8 +22,8 @@ pub use disk::{
 };
 pub use epochs::{EpochStart, parse_epochs};
 pub use journal::{
-    InRound, Journal, JournalContent, JournalEntry, JournalHead, JournalKey, JournalKind, JournalReader,
-    JournalRows, Replayed, Round, Takes, has_journal, is_journal,
+    InRound, JOURNAL_WITNESS, Journal, JournalContent, JournalEntry, JournalHead, JournalKey, JournalKind,
+    JournalReader, JournalRows, Replayed, Round, Takes, has_journal, is_journal,
 };
 pub use log::SealedSegment;
 pub use log::{

@@ -38,9 +38,10 @@ const DECIDED: [&str; 4] = [
     "zookeeper.connect",
 ];
 
-/// What a format that was cut short leaves: a folder with nothing else counts as empty.
-const LEFT_BY_FORMAT: [&str; 4] = [
+/// What a format that was cut short leaves, or `rm -r DIR/*`: a directory with nothing else counts as empty.
+const LEFT_BY_FORMAT: [&str; 5] = [
     ".lock",
+    storage::JOURNAL_WITNESS,
     "bootstrap.checkpoint",
     "__cluster_metadata-0",
     "lost+found",

@@ -60,6 +60,7 @@ pub use replay::{
 };
 pub use tail::{Piece, Tail};
 pub(crate) use tail::{Place, Reach};
+pub use witness::JOURNAL_WITNESS;
 
 /// The names of the two files. With a number at the end they would be those of partitions' folders.
 const NAMES: [&str; 2] = ["gracchus-journal-a", "gracchus-journal-b"];

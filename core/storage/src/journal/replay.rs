@@ -332,6 +332,7 @@ pub struct JournalContent {
     rows: BTreeMap<JournalKey, JournalRows>,
     /// Whether there are files to be removed.
     is_present: bool,
+    is_deleted: bool,
     /// Whether what was kept at an earlier start is damaged.
     is_kept_damaged: bool,
     /// Names of its files that something else has: a folder, a pipe.
@@ -383,6 +384,7 @@ impl JournalContent {
             || files.iter().any(Option::is_some)
             || !content.no_files.is_empty()
             || disk.exists(&dir.join(KEPT))?;
+        content.is_deleted = noted == Noted::Missing && files.iter().all(Option::is_none);
         if noted == Noted::Closed {
             return Ok(content);
         }
@@ -493,6 +495,11 @@ impl JournalContent {
         self.is_present
     }
 
+    /// Whether there was a journal, and none of its three files is left.
+    pub fn is_deleted(&self) -> bool {
+        self.is_deleted
+    }
+
     /// Whether nothing is to be replayed.
     pub fn is_empty(&self) -> bool {
         self.rows.is_empty()
@@ -517,7 +524,6 @@ impl JournalContent {
         kept: &BTreeSet<JournalKey>,
         replayed: Replayed,
     ) -> io::Result<()> {
-        witness::remove(disk, dir)?;
         // A start that had no room for them left one.
         disk.remove_file_if_there(&dir.join(format!("{KEPT}.tmp")))?;
         disk.remove_file_if_there(&dir.join(format!("{NOTE}.tmp")))?;
@@ -526,7 +532,7 @@ impl JournalContent {
             disk.sync_dir(dir)?;
         }
         if !self.is_present {
-            return Ok(());
+            return witness::remove(disk, dir);
         }
         let mut content = Vec::new();
         let mut sequence = 0;
@@ -553,6 +559,7 @@ impl JournalContent {
         }
         self.finish_legacy(disk, dir, replayed)?;
         if replayed == Replayed::InPart {
+            witness::remove(disk, dir)?;
             // The small file last: as long as it is there, so must be the others.
             for name in [NAMES[0], NAMES[1], NOTE] {
                 if disk.exists(&dir.join(name))? {

@@ -182,8 +182,12 @@ impl LogDir {
 
     /// Writes its identity.
     pub fn write_meta_properties(&self, meta: &MetaProperties) -> io::Result<()> {
-        self.disk
-            .replace(&self.path.join(META_PROPERTIES), &meta.render())
+        let path = self.path.join(META_PROPERTIES);
+        if !self.disk.exists(&path)? {
+            // `rm -r DIR/*` spares hidden files.
+            witness::remove(&*self.disk, &self.path)?;
+        }
+        self.disk.replace(&path, &meta.render())
     }
 
     /// How it was left. The marker is gone durably when this returns: a crash while logs are opened counts as an

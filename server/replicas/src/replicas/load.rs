@@ -244,7 +244,7 @@ fn load_dir(
         .iter()
         .map(|key| (key.topic_id, key.topic_partition.partition));
     repairs.lacking.extend(unopened);
-    let replayed = match load.is_journal_left.into_inner() && load.journal.is_present() {
+    let replayed = match load.is_journal_left.into_inner() && !load.journal.is_deleted() {
         false => Replayed::Whole,
         true => journal_left(&mut repairs, path),
     };
@@ -268,7 +268,7 @@ fn is_synced_at_start(dir: &LogDir, folders: &[PartitionFolder]) -> bool {
 fn journal_left(repairs: &mut Repairs, dir: &Path) -> Replayed {
     repairs.tell(format!(
         "the damaged journal in {} was saved as *.damaged files; inspect them with `gracchus log dump`, \
-         produce any missing records again, then delete the files",
+         produce again any records that no replica has, then delete the files",
         dir.display()
     ));
     Replayed::InPart
@@ -407,8 +407,8 @@ impl DirLoad<'_> {
             }
         } else if self.journal.is_in_part() {
             let what = format!(
-                "{partition}: log end offset is {end}; any records acknowledged after it were only in the \
-                 damaged journal and are lost"
+                "{partition}: log end offset is {end}; records acknowledged after it may have been in the \
+                 damaged journal, and are lost unless another replica has them"
             );
             self.tell_lacking(topic_id, partition.partition, what);
         }

@@ -1,8 +1,8 @@
 //! What is damage to a whole file, and what a crash may leave.
 
 use super::*;
-use crate::LogDir;
 use crate::shutdown::LIVES;
+use crate::{LogDir, MetaProperties};
 use disk::SimFaults;
 
 type Happening = fn(&World, usize);
@@ -275,13 +275,22 @@ fn the_loss_of_the_small_file_with_either_or_both_of_the_others_may_have_cost_re
 }
 
 #[test]
-fn a_journal_that_an_earlier_release_has_replayed_and_removed_is_not_missed() {
+fn a_journal_is_not_missed_after_an_earlier_release_has_run_or_the_directory_was_formatted() {
     let registers = |it: &LogDir| it.note_lives(None, Some(model::Uuid([2; 16]))).unwrap();
     let shuts_down = |it: &LogDir| it.mark_clean_shutdown(model::BrokerEpoch(1)).unwrap();
     let loses_its_epochs = |it: &LogDir| it.disk().remove_file(&dir().join(LIVES)).unwrap();
+    let is_formatted = |it: &LogDir| {
+        let meta = MetaProperties {
+            cluster_id: "new".to_owned(),
+            node_id: model::BrokerId(1),
+            directory_id: None,
+        };
+        it.write_meta_properties(&meta).unwrap();
+    };
     for (then, is_missed) in [
         (registers as fn(&LogDir), false),
         (shuts_down, false),
+        (is_formatted, false),
         (loses_its_epochs, true),
         (|_| {}, true),
     ] {
@@ -295,6 +304,26 @@ fn a_journal_that_an_earlier_release_has_replayed_and_removed_is_not_missed() {
         then(&log_dir);
         log_dir.take_last_shutdown().unwrap();
         let content = JournalContent::read(&disk, dir()).unwrap();
-        assert_eq!((content.is_in_part(), content.is_present()), (is_missed, false));
+        assert_eq!([content.is_in_part(), content.is_deleted()], [is_missed; 2]);
     }
+}
+
+#[test]
+fn a_journal_that_is_deleted_after_a_start_had_no_room_for_its_entries_is_missed() {
+    let world = with_rounds(5);
+    let content = world.content();
+    let kept = content.keys().cloned().collect();
+    world.disk.set_faults(SimFaults {
+        capacity: 0,
+        ..SimFaults::default()
+    });
+    assert!(
+        content
+            .finish(&world.disk, dir(), &kept, Replayed::Whole)
+            .is_err()
+    );
+    for name in [NAMES[0], NAMES[1], NOTE] {
+        world.disk.remove_file(&dir().join(name)).unwrap();
+    }
+    assert!(world.content().is_in_part());
 }

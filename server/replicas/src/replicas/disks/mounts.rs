@@ -103,7 +103,9 @@ pub(super) fn check_new_disk(
     is: Option<&Path>,
 ) -> Result<(), String> {
     const FORMAT: &str = "format it as a new directory with `gracchus storage format --ignore-formatted`";
-    let is_nothing = |it: &DirEntry| is_left_over(it) || [".lock", "lost+found"].contains(&it.name.as_str());
+    let is_nothing = |it: &DirEntry| {
+        is_left_over(it) || [".lock", storage::JOURNAL_WITNESS, "lost+found"].contains(&it.name.as_str())
+    };
     if let Some(entry) = entries.iter().find(|entry| !is_nothing(entry)) {
         return Err(format!(
             "it has no meta.properties but contains {}; restore meta.properties, or empty the directory",
@@ -146,7 +148,12 @@ mod tests {
             let entries: Vec<DirEntry> = names.iter().map(entry).collect();
             check_new_disk(&entries, was.map(Path::new), Some(Path::new(is)))
         };
-        let nothing = ["lost+found", ".lock", "replication-offset-checkpoint.tmp"];
+        let nothing = [
+            "lost+found",
+            ".lock",
+            ".gracchus-unflushed",
+            "replication-offset-checkpoint.tmp",
+        ];
         assert_eq!(check(&nothing, Some("/mnt/b"), "/mnt/b"), Ok(()));
         assert_eq!(check(&[], Some("/"), "/mnt/b"), Ok(()));
         assert!(

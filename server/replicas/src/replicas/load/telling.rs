@@ -110,7 +110,7 @@ impl DirLoad<'_> {
                 (bytes, _) => self.tell(format!(
                     "{partition}: {fault}; log recovery truncated {bytes} bytes that include committed \
                      records, and saved them in {} as *.damaged files; inspect them with `gracchus log \
-                     dump`, produce any missing records again, then delete the files",
+                     dump`, produce again any records that no replica has, then delete the files",
                     folder.path.display()
                 )),
             }
