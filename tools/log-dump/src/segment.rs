@@ -131,7 +131,7 @@ fn batch_line(stored: &StoredEntry) -> String {
     )
 }
 
-fn dump_records(
+pub(super) fn dump_records(
     path: &Path,
     entry: &Entry,
     options: &Options,

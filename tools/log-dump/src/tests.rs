@@ -209,3 +209,38 @@ fn checkpoints_are_printed_with_their_columns_named() {
         "{printed}"
     );
 }
+
+#[test]
+fn a_damaged_journal_is_dumped_with_its_records_and_the_place_of_the_damage() {
+    let folder = tempfile::tempdir().unwrap();
+    let archive = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../../tests/released/data/6e90ad78-format-0-killed.tar.gz"
+    );
+    let tar = Command::new("tar")
+        .args(["-xzf", archive, "-C"])
+        .arg(folder.path())
+        .status();
+    assert!(tar.unwrap().success());
+    let mut journal = fs::read(folder.path().join("data/gracchus-journal-a")).unwrap();
+    journal[8192 + 100] ^= 1;
+    let path = folder.path().join("gracchus-journal-a.damaged");
+    fs::write(&path, journal).unwrap();
+    let options = Options {
+        records: Records::Contents(Decoder::STRINGS),
+        ..options("t-0")
+    };
+    let mut out = Vec::new();
+    assert!(dump_file(&path, &options, &mut Findings::default(), &mut out).unwrap());
+    let out = String::from_utf8(out).unwrap();
+    let (_, behind) = out.split_once("position: 12288 ").unwrap();
+    let record = behind.lines().nth(1).unwrap();
+    assert!(
+        record.starts_with("| offset: 4 ") && record.contains("payload: "),
+        "{record}"
+    );
+    assert!(
+        behind.contains("gracchus-journal-a.damaged is corrupt at byte "),
+        "{out}"
+    );
+}
