@@ -18,7 +18,7 @@ pub(super) fn dump(path: &Path, options: &Options, out: &mut dyn Write) -> anyho
         let name = path.file_name().unwrap_or_default().display();
         writeln!(
             out,
-            "{name} is corrupt at byte {position}; entries are missing from there to the next readable one"
+            "{name} is corrupt at byte {position}; unreadable entries are left out"
         )?;
     }
     Ok(())

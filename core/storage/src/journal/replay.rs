@@ -176,6 +176,10 @@ impl JournalReader {
         if found.is_none() && !self.is_kept {
             found = self.behind_damage()?;
         }
+        if found.is_none() && self.is_kept && self.position < self.end {
+            // Written in one piece, and never in part.
+            self.damage = Some(self.position);
+        }
         if let Some(entry) = &found {
             let size = entry::entry_size(&entry.head.key, entry.batches.len() as u64);
             self.position = entry.position + size;
@@ -370,10 +374,7 @@ impl JournalContent {
         }
         if let Some(mut kept) = File::open(disk, dir, KEPT)? {
             let entries = kept.entries()?;
-            // Written in one piece, and never in part.
-            content.is_kept_damaged = kept.reader.position < kept.reader.end;
-            let is_cut = content.is_kept_damaged.then_some(kept.reader.position);
-            kept.reader.damage = kept.reader.damage.or(is_cut);
+            content.is_kept_damaged = kept.reader.damage.is_some();
             content.damage.extend(kept.damage());
             content.is_in_part |= content.is_kept_damaged;
             content.take(entries);
@@ -384,7 +385,8 @@ impl JournalContent {
             || files.iter().any(Option::is_some)
             || !content.no_files.is_empty()
             || disk.exists(&dir.join(KEPT))?;
-        content.is_deleted = noted == Noted::Missing && files.iter().all(Option::is_none);
+        content.is_deleted =
+            noted == Noted::Missing && files.iter().all(Option::is_none) && !content.is_kept_damaged;
         if noted == Noted::Closed {
             return Ok(content);
         }
@@ -495,7 +497,7 @@ impl JournalContent {
         self.is_present
     }
 
-    /// Whether there was a journal, and none of its three files is left.
+    /// Whether there was a journal, and nothing of it is left to set aside.
     pub fn is_deleted(&self) -> bool {
         self.is_deleted
     }
