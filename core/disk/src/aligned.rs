@@ -1,5 +1,4 @@
 //! Memory for direct writes.
-#![expect(unsafe_code, reason = "no crate advises on heap memory safely")]
 
 use bytes::BytesMut;
 
@@ -21,12 +20,7 @@ pub fn aligned_bytes(capacity: usize) -> BytesMut {
     let mut buffer = all.split_off(all.as_ptr().addr().wrapping_neg() % alignment);
     drop(buffer.split_off(capacity));
     if alignment == HUGE_PAGE {
-        let memory = buffer.spare_capacity_mut();
-        // The allocator may have touched this memory, and small pages that exist are not replaced.
-        for advice in [libc::MADV_DONTNEED, libc::MADV_HUGEPAGE] {
-            // SAFETY: these whole pages are exclusively borrowed, and their content is uninitialized. A failure changes nothing.
-            unsafe { libc::madvise(memory.as_mut_ptr().cast(), memory.len(), advice) };
-        }
+        platform::current().use_huge_pages(buffer.spare_capacity_mut());
     }
     buffer
 }

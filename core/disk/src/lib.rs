@@ -15,7 +15,6 @@ mod real;
 mod revocable;
 mod shortage;
 mod sim;
-mod write_back;
 mod write_buffers;
 
 use std::fmt;

@@ -3,7 +3,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice, Read as _};
 use std::ops::Range;
-use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd};
+use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::{FileExt, MetadataExt as _, OpenOptionsExt as _};
 use std::path::Path;
 use std::sync::Arc;
@@ -12,7 +12,6 @@ use rustix::fs::{FlockOperation, OFlags};
 use rustix::io::Errno;
 use wire::FileSource;
 
-use super::write_back::write_back;
 use super::{DirEntry, DirLock, Disk, DiskFile, UNCACHED_ALIGNMENT, aligned_buffer};
 
 /// The most slices one `pwritev` takes (`IOV_MAX`).
@@ -78,10 +77,7 @@ impl Drop for RealLock {
 
 impl DirLock for RealLock {
     fn sync_file_system(&self) -> io::Result<()> {
-        rustix::fs::syncfs(&self.file)?;
-        // ext4 before Linux 6.13 reports success once it has shut itself down, but refuses any write, even of nothing.
-        rustix::io::pwrite(&self.file, &[], 0)?;
-        Ok(())
+        platform::current().sync_file_system(&self.file)
     }
 
     fn reports_failures(&self) -> bool {
@@ -95,35 +91,6 @@ impl DirLock for RealLock {
             (_, Err(_)) => false,
         }
     }
-}
-
-/// The `statfs` types of ext4, XFS and tmpfs. Elsewhere `syncfs` may succeed without making data durable: FUSE does not pass
-/// it to its daemon, and overlayfs does not report the write errors of the file system below it.
-const SYNCFS_FILE_SYSTEMS: [i128; 3] = [0xEF53, 0x5846_5342, 0x0102_1994];
-
-/// Whether `syncfs` on the file system of this file makes everything durable, or else fails.
-fn is_syncfs_reliable(file: &File) -> bool {
-    let system = rustix::system::uname();
-    version(&system.release().to_string_lossy()) >= SYNCFS_REPORTS_SINCE
-        && rustix::fs::fstatfs(file).is_ok_and(|it| SYNCFS_FILE_SYSTEMS.contains(&i128::from(it.f_type)))
-}
-
-/// The Linux whose `syncfs` first reported all failures: those of data since 5.8, those of a journal only since this.
-const SYNCFS_REPORTS_SINCE: (u32, u32) = (5, 17);
-
-/// The first two numbers of a kernel's release, such as `6.1.0-18-amd64`; zeros for what has none.
-fn version(release: &str) -> (u32, u32) {
-    let mut numbers = release
-        .split(|letter: char| !letter.is_ascii_digit())
-        .map(|digits| digits.parse().unwrap_or(0));
-    (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0))
-}
-
-/// From where the page cache has to be dropped so that nothing at or after `position` stays in it. Linux keeps a folio that
-/// is only partly covered, and a folio is at most as large as a huge page: 2 MiB with pages of 4 KiB.
-fn eviction_start(position: u64, page_size: u64) -> u64 {
-    let huge_page_size = page_size * (page_size / 8);
-    position - position % huge_page_size
 }
 
 impl FileSource for RealFile {
@@ -159,16 +126,8 @@ impl DiskFile for RealFile {
         Ok(())
     }
 
-    /// By way of `/proc`, because the file's name may be another file's by now.
     fn direct(&self) -> Option<Arc<dyn DiskFile>> {
-        let mut options = OpenOptions::new();
-        options
-            .read(true)
-            .write(true)
-            .custom_flags(OFlags::DIRECT.bits().cast_signed());
-        let file = options
-            .open(format!("/proc/self/fd/{}", self.0.as_raw_fd()))
-            .ok()?;
+        let file = platform::current().open_direct(&self.0).ok()?;
         Some(Arc::new(RealFile(file)))
     }
 
@@ -189,12 +148,7 @@ impl DiskFile for RealFile {
         if spare.saturating_mul(space.f_frsize) < length {
             return Err(io::ErrorKind::StorageFull.into());
         }
-        Ok(rustix::fs::fallocate(
-            &self.0,
-            rustix::fs::FallocateFlags::KEEP_SIZE,
-            0,
-            length,
-        )?)
+        platform::current().preallocate(self.0.as_fd(), length)
     }
 
     fn len(&self) -> io::Result<u64> {
@@ -206,19 +160,13 @@ impl DiskFile for RealFile {
     }
 
     fn write_back(&self, range: Range<u64>) -> io::Result<()> {
-        write_back(self.0.as_fd(), range)
+        platform::current().write_back(self.0.as_fd(), range)
     }
 
     fn reload(&self, position: u64) -> io::Result<()> {
         self.0.sync_data()?;
         // Pages are clean now: this drops them.
-        let from = eviction_start(position, rustix::param::page_size() as u64);
-        Ok(rustix::fs::fadvise(
-            &self.0,
-            from,
-            None,
-            rustix::fs::Advice::DontNeed,
-        )?)
+        platform::current().evict(self.0.as_fd(), position)
     }
 
     fn as_source(self: Arc<Self>) -> Arc<dyn FileSource> {
@@ -243,14 +191,7 @@ impl Disk for RealDisk {
         let file = open_file(OpenOptions::new().read(true), path)?;
         let (mut buffer, skipped) = aligned_buffer(UNCACHED_ALIGNMENT);
         let page = buffer.get_mut(skipped..).unwrap_or_default();
-        // Some file systems refuse the flag, others the first read.
-        let direct =
-            rustix::fs::fcntl_setfl(&file, OFlags::DIRECT).and_then(|()| rustix::io::pread(&file, page, 0));
-        if direct == Err(Errno::INVAL) {
-            rustix::fs::fcntl_setfl(&file, OFlags::empty())?;
-            // Only a hint.
-            let _ = rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::NoReuse);
-        }
+        platform::current().bypass_cache(&file, page)?;
         Ok(Arc::new(RealFile(file)))
     }
 
@@ -330,17 +271,16 @@ impl Disk for RealDisk {
         // Java's FileChannel.tryLock is a POSIX record lock, which keeps Apache Kafka out but not a second holder in
         // this process; flock does that.
         let exclusive = FlockOperation::NonBlockingLockExclusive;
-        for taken in [
-            rustix::fs::flock(&file, exclusive),
-            rustix::fs::fcntl_lock(&file, exclusive),
-        ] {
-            match taken {
-                Ok(()) => {}
-                Err(rustix::io::Errno::WOULDBLOCK | rustix::io::Errno::ACCESS) => return Ok(None),
-                Err(error) => return Err(error.into()),
-            }
+        let taken =
+            rustix::fs::flock(&file, exclusive).and_then(|()| match platform::HAS_SEPARATE_RECORD_LOCKS {
+                true => rustix::fs::fcntl_lock(&file, exclusive),
+                false => Ok(()),
+            });
+        match taken {
+            Err(Errno::WOULDBLOCK | Errno::ACCESS) => return Ok(None),
+            taken => taken?,
         }
-        let reports_failures = is_syncfs_reliable(&file);
+        let reports_failures = platform::current().can_sync_file_system(&file);
         Ok(Some(Box::new(RealLock {
             file,
             reports_failures,
@@ -401,32 +341,5 @@ mod tests {
         fs::remove_file(&linked).unwrap();
         std::os::unix::fs::symlink(folder.path().join("file"), &linked).unwrap();
         assert_eq!(RealDisk.read(&linked).unwrap(), b"content");
-    }
-
-    #[test]
-    fn a_kernel_whose_syncfs_hides_failures_is_told_by_its_release() {
-        for (release, reports) in [
-            ("4.18.0-553.el8.x86_64", false),
-            ("5.15.0-101-generic", false),
-            ("5.17.0", true),
-            ("6.1.0-18-amd64", true),
-            ("10.0", true),
-            ("unknown", false),
-        ] {
-            assert_eq!(version(release) >= SYNCFS_REPORTS_SINCE, reports, "{release}");
-        }
-    }
-
-    #[test]
-    fn syncfs_is_not_trusted_on_an_unknown_file_system() {
-        assert!(!is_syncfs_reliable(&File::open("/proc/version").unwrap()));
-    }
-
-    #[test]
-    fn recovery_drops_whole_pages_and_folios_of_any_size() {
-        let position = (1 << 30) + (3 << 20) + 60 * 1024;
-        assert_eq!(eviction_start(position, 4096), (1 << 30) + (2 << 20));
-        assert_eq!(eviction_start(position, 16 * 1024), 1 << 30);
-        assert_eq!(eviction_start(position, 64 * 1024), 1 << 30);
     }
 }

@@ -128,10 +128,10 @@ impl fmt::Debug for TestCluster {
     }
 }
 
-/// A port that the system gives to nobody else: bound, and not listened on, which the node's own listener allows.
+/// A port that the system gives to nobody else: bound, and not listened on, which the node's own listener allows on Linux.
 struct Port {
     address: SocketAddr,
-    _held: Socket,
+    _held: Option<Socket>,
 }
 
 impl Port {
@@ -142,7 +142,7 @@ impl Port {
         let address = socket.local_addr()?.as_socket();
         Ok(Port {
             address: address.expect("a socket of IPv4 has such an address"),
-            _held: socket,
+            _held: platform::CAN_BIND_OVER_IDLE_SOCKET.then_some(socket),
         })
     }
 }

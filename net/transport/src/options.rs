@@ -2,6 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::AsFd as _;
 use std::time::Duration;
 
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
@@ -38,7 +39,7 @@ impl TcpOptions {
             socket.set_recv_buffer_size(bytes)?;
         }
         if let Some(algorithm) = &self.congestion_control {
-            socket.set_tcp_congestion(algorithm.as_bytes())?;
+            platform::current().set_congestion_control(socket.as_fd(), algorithm)?;
         }
         Ok(())
     }

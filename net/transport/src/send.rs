@@ -10,7 +10,7 @@ use std::io::{self, IoSlice};
 use std::os::fd::{AsFd, BorrowedFd};
 
 use bytes::Buf;
-use rustix::net::{SendAncillaryBuffer, SendFlags};
+use platform::Follows;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
 use wire::{FileRange, Segment};
@@ -199,18 +199,11 @@ impl SendQueue {
             count += 1;
         }
         // What follows soon shares the packet with these bytes: a response's head with its records.
-        let flags = if count < self.segments.len() {
-            SendFlags::NOSIGNAL | SendFlags::MORE
-        } else {
-            SendFlags::NOSIGNAL
+        let follows = match count < self.segments.len() {
+            true => Follows::More,
+            false => Follows::Nothing,
         };
-        let slices = slices.get(..count).unwrap_or_default();
-        Ok(rustix::net::sendmsg(
-            socket,
-            slices,
-            &mut SendAncillaryBuffer::default(),
-            flags,
-        )?)
+        platform::current().send(socket, slices.get(..count).unwrap_or_default(), follows)
     }
 
     /// Replaces a range of a file that has no descriptor by bytes, a piece at a time.
@@ -280,9 +273,8 @@ fn send_file(socket: BorrowedFd<'_>, range: &FileRange, bytes_max: usize) -> io:
         .source
         .descriptor()
         .ok_or_else(|| io::Error::other("the file being sent is no longer open"))?;
-    let mut position = range.position;
     let count = range.length.min(SENDFILE_MAX).min(bytes_max);
-    let sent = rustix::fs::sendfile(socket, file, Some(&mut position), count)?;
+    let sent = platform::current().send_file(socket, file, range.position, count)?;
     // A log withdraws the descriptor when it is truncated: the frame must not be completed with other bytes.
     match range.source.descriptor() {
         Some(_) => Ok(sent),

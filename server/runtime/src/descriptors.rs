@@ -3,6 +3,9 @@
 
 use rustix::process::{Resource, Rlimit};
 
+/// macOS reports no hard limit, but is only sure to allow this many.
+const MACOS_OPEN_MAX: u64 = 10_240;
+
 /// Kept for what comes and goes, such as old segments that are read: so many, or a part of a small limit.
 const RESERVED: usize = 256;
 const RESERVED_PART: usize = 8;
@@ -18,11 +21,11 @@ impl Descriptors {
     pub fn of_process() -> Descriptors {
         let limit = rustix::process::getrlimit(Resource::Nofile);
         let raised = Rlimit {
-            current: limit.maximum,
+            current: limit.maximum.or(limit.current.max(Some(MACOS_OPEN_MAX))),
             maximum: limit.maximum,
         };
         let current = match rustix::process::setrlimit(Resource::Nofile, raised) {
-            Ok(()) => limit.maximum,
+            Ok(()) => raised.current,
             Err(_) => limit.current,
         };
         Descriptors {

@@ -59,6 +59,9 @@ pub fn run(args: &ServerArgs) -> anyhow::Result<()> {
         match Beside::start(ports, broker.inside()) {
             Ok(beside) => {
                 lines.iter().for_each(|line| tracing::info!("{line}"));
+                if let Err(error) = platform::notify_ready() {
+                    tracing::warn!("cannot report readiness to the socket in NOTIFY_SOCKET: {error}");
+                }
                 beside.run().await
             }
             Err(error) => {

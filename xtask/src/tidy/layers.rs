@@ -12,7 +12,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("wire-derive", &[]),
     ("wire", &["model", "wire-derive"]),
     ("planted", &[]),
-    ("disk", &["wire"]),
+    ("platform", &[]),
+    ("disk", &["platform", "wire"]),
     ("storage", &["disk", "model", "wire", "planted"]),
     (
         "replication",
@@ -63,9 +64,12 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("text", &["model", "security"]),
     ("http-client", &["security"]),
     ("identity", &["text", "security", "http-client"]),
-    ("transport", &["text", "model", "wire", "security", "identity"]),
+    (
+        "transport",
+        &["platform", "text", "model", "wire", "security", "identity"],
+    ),
     ("metadata-zookeeper", &["model", "wire", "metadata", "quorum"]),
-    ("broker-runtime", &["model", "wire", "storage"]),
+    ("broker-runtime", &["platform", "model", "wire", "storage"]),
     (
         "broker-config",
         &[
@@ -88,7 +92,15 @@ const LAYERS: &[(&str, &[&str])] = &[
     ),
     (
         "broker-network",
-        &["model", "security", "wire", "metadata", "controller", "transport"],
+        &[
+            "platform",
+            "model",
+            "security",
+            "wire",
+            "metadata",
+            "controller",
+            "transport",
+        ],
     ),
     (
         "broker-cluster",
@@ -109,6 +121,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker-replicas",
         &[
+            "platform",
             "node",
             "model",
             "wire",
@@ -186,14 +199,15 @@ const LAYERS: &[(&str, &[&str])] = &[
         "console",
         &["text", "model", "client", "schemas", "web", "registry", "views"],
     ),
-    ("test-cluster", &["storage", "broker"]),
+    ("test-cluster", &["platform", "storage", "broker"]),
     ("terminal", &["broker", "client", "model", "storage"]),
     ("log-dump", &["model", "wire", "storage", "metadata"]),
     (
         "commands",
         &[
-            "terminal", "log-dump", "text", "broker", "client", "console", "import", "mirror", "registry",
-            "rest", "views", "web", "model", "balancer", "security", "wire", "storage", "metadata",
+            "platform", "terminal", "log-dump", "text", "broker", "client", "console", "import", "mirror",
+            "registry", "rest", "views", "web", "model", "balancer", "security", "wire", "storage",
+            "metadata",
         ],
     ),
     (

@@ -39,6 +39,7 @@ mod share_groups;
 mod sharing;
 mod start;
 mod streams_groups;
+mod systemd;
 mod transactions;
 mod voters;
 mod waiting;

@@ -2,7 +2,6 @@
 
 use std::collections::HashMap;
 use std::fmt;
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -170,7 +169,7 @@ impl Source {
         }
         let name = text(jaas_option, "ticketCache").or_else(|| std::env::var("KRB5CCNAME").ok());
         let name = name.or_else(|| {
-            let user = std::fs::metadata("/proc/self").ok()?.uid().to_string();
+            let user = rustix::process::getuid().as_raw().to_string();
             let pattern = realms
                 .default_of("default_ccache_name")
                 .unwrap_or("/tmp/krb5cc_%{uid}");

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use bytes::{Buf, Bytes};
-use rustix::net::SendFlags;
+use platform::Follows;
 use rustls::AlertDescription;
 use tokio::io::Interest;
 use tokio::net::TcpStream;
@@ -136,7 +136,7 @@ impl Outgoing {
         if self.unsent.is_empty()
             && let Ok(end) = self.seal_small(ALERT, &[level, alert], &mut room)
         {
-            let _ = rustix::net::send(socket.as_fd(), &room[..end], SendFlags::NOSIGNAL);
+            let _ = send(socket, &room[..end]);
         }
     }
 }
@@ -146,7 +146,9 @@ fn unsealed() -> io::Error {
 }
 
 fn write(socket: &TcpStream, bytes: &[u8]) -> io::Result<usize> {
-    socket.try_io(Interest::WRITABLE, || {
-        Ok(rustix::net::send(socket.as_fd(), bytes, SendFlags::NOSIGNAL)?)
-    })
+    socket.try_io(Interest::WRITABLE, || send(socket, bytes))
+}
+
+fn send(socket: &TcpStream, bytes: &[u8]) -> io::Result<usize> {
+    platform::current().send(socket.as_fd(), &[io::IoSlice::new(bytes)], Follows::Nothing)
 }

@@ -5,16 +5,13 @@
 //!
 //! A small range is read at once instead, where that does not wait: it leaves in the same call as what stands around it.
 
-use std::io::IoSliceMut;
-use std::num::NonZeroU64;
+use std::io::ErrorKind;
 use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
 use std::task::{Context, Poll, ready};
 
-use rustix::fs::Advice;
-use rustix::io::{Errno, ReadWriteFlags};
 use tokio::sync::oneshot;
 use wire::{FileRange, FileSource, Segment};
 
@@ -53,10 +50,11 @@ pub(super) fn read_small(frame: &mut [Segment]) {
 fn read_without_wait(range: &FileRange) -> Option<Vec<u8>> {
     let file = range.source.descriptor()?;
     let mut bytes = vec![0; range.length];
-    let mut buffers = [IoSliceMut::new(&mut bytes)];
-    let read = rustix::io::preadv2(file, &mut buffers, range.position, ReadWriteFlags::NOWAIT);
+    let read = platform::current()
+        .read_cached(file, &mut bytes, range.position)
+        .ok()?;
     // A log withdraws the descriptor when it is truncated, which may have happened during the read.
-    (read == Ok(range.length) && range.source.descriptor().is_some()).then_some(bytes)
+    (read == range.length && range.source.descriptor().is_some()).then_some(bytes)
 }
 
 /// The state of one connection's file ranges.
@@ -146,9 +144,8 @@ fn is_resident(file: BorrowedFd<'_>, position: u64, length: usize) -> bool {
 }
 
 fn would_wait(file: BorrowedFd<'_>, offset: u64) -> bool {
-    let mut byte = [0];
-    let mut buffers = [IoSliceMut::new(&mut byte)];
-    rustix::io::preadv2(file, &mut buffers, offset, ReadWriteFlags::NOWAIT) == Err(Errno::AGAIN)
+    let read = platform::current().read_cached(file, &mut [0], offset);
+    read.is_err_and(|error| error.kind() == ErrorKind::WouldBlock)
 }
 
 /// Has the disk begin with what a reader of a range will want next, and goes on without it.
@@ -157,10 +154,8 @@ fn would_wait(file: BorrowedFd<'_>, offset: u64) -> bool {
 /// produces meanwhile.
 fn read_ahead(range: &FileRange) {
     if let Some(file) = range.source.descriptor() {
-        let _ = rustix::fs::fadvise(file, 0, None, Advice::Random);
-        let length = NonZeroU64::new(range.length as u64 + READ_AHEAD);
-        // Advice only: what is not read ahead is read when its turn comes.
-        let _ = rustix::fs::fadvise(file, range.position, length, Advice::WillNeed);
+        let length = READ_AHEAD.saturating_add(range.length as u64);
+        platform::current().read_ahead(file, range.position, length);
     }
 }
 
@@ -210,7 +205,7 @@ mod tests {
         let file = tempfile::tempfile_in("/var/tmp").ok()?;
         file.write_all_at(&vec![7; length], 0).unwrap();
         file.sync_all().unwrap();
-        rustix::fs::fadvise(&file, 0, None, Advice::DontNeed).unwrap();
+        platform::current().evict(file.as_fd(), 0).unwrap();
         // A probe starts a read of its page, so this one stays away from what the test looks at.
         let cold = !is_resident(file.as_fd(), (length - WINDOW) as u64, WINDOW);
         cold.then(|| FileRange {

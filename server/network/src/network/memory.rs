@@ -4,8 +4,7 @@ use std::path::Path;
 
 /// The memory this process can have, in bytes: the machine's, or its control group's where that is less.
 pub(super) fn memory_bytes() -> usize {
-    let info = rustix::system::sysinfo();
-    let machine = (info.totalram as usize).saturating_mul(info.mem_unit as usize);
+    let machine = platform::memory_bytes().unwrap_or(usize::MAX);
     let read = |path: &Path| Some(String::from_utf8_lossy(&std::fs::read(path).ok()?).into_owned());
     cgroup_limit(read).map_or(machine, |limit| limit.min(machine))
 }

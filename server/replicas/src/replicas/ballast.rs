@@ -6,8 +6,6 @@
 use std::os::fd::OwnedFd;
 use std::path::Path;
 
-use rustix::fs::{FallocateFlags, Mode, OFlags};
-
 /// Less would be gone before it helped: a disk below 160 MiB goes without.
 const BYTES_MIN: u64 = 1 << 20;
 
@@ -34,13 +32,7 @@ impl Ballast {
 
 /// Takes disk space, until the descriptor is closed.
 pub(super) fn allocate_unnamed(dir: &Path, bytes: u64) -> std::io::Result<OwnedFd> {
-    let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
-    let file = rustix::fs::open(dir, flags, Mode::WUSR)?;
-    // A failed call keeps what it got, and XFS frees the blocks of a closed file only in the background.
-    rustix::fs::fallocate(&file, FallocateFlags::KEEP_SIZE, 0, bytes).inspect_err(|_| {
-        let _ = rustix::fs::ftruncate(&file, 0);
-    })?;
-    Ok(file)
+    platform::current().allocate_unnamed(dir, bytes)
 }
 
 #[cfg(test)]

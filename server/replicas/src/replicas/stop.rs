@@ -100,7 +100,9 @@ fn close_logs(dir: &HostedDir, logs: Vec<Arc<HostedPartition>>, threads: usize) 
 fn free_descriptors() -> usize {
     let limit = rustix::process::getrlimit(rustix::process::Resource::Nofile).current;
     let limit = limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
-    std::fs::read_dir("/proc/self/fd").map_or(0, |open| limit.saturating_sub(open.count()))
+    platform::current()
+        .open_descriptors()
+        .map_or(0, |open| limit.saturating_sub(open))
 }
 
 /// What `work` comes to for each of many. The others are done even when it fails for one.

@@ -20,8 +20,8 @@ pub fn write(page: &mut Page) {
             bytes,
         );
     }
-    if let Ok(open) = fs::read_dir("/proc/self/fd") {
-        page.gauge("process_open_fds", "Open file descriptors.", open.count());
+    if let Ok(open) = platform::current().open_descriptors() {
+        page.gauge("process_open_fds", "Open file descriptors.", open);
     }
     if let Some(most) = rustix::process::getrlimit(rustix::process::Resource::Nofile).current {
         page.gauge("process_max_fds", "The limit on open file descriptors.", most);

@@ -81,13 +81,7 @@ impl Node {
     pub(crate) fn running(&self) -> Option<Pid> {
         let text = std::fs::read_to_string(self.pid_file()).ok()?;
         let pid = text.trim().parse().ok().filter(|pid: &i32| *pid > 0)?;
-        let line = std::fs::read(format!("/proc/{pid}/cmdline")).ok()?;
-        let properties = self.properties();
-        let mut arguments = line.split(|byte| *byte == 0);
-        arguments
-            .any(|argument| argument == properties.as_os_str().as_encoded_bytes())
-            .then_some(())?;
-        Pid::from_raw(pid)
+        Pid::from_raw(pid).filter(|pid| platform::current().has_argument(*pid, self.properties().as_os_str()))
     }
 
     /// Checks that its ports are free. A killed process may hold them briefly after it looks dead.
@@ -101,12 +95,6 @@ impl Node {
         self.running()
             .is_some_and(|pid| kill_process(pid, signal).is_ok())
     }
-}
-
-/// Whether a process may still hold its ports and directory lock, which only its last thread releases, maybe after disk I/O.
-fn holds_on(process: Pid) -> bool {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", process.as_raw_nonzero()));
-    status.is_ok_and(|status| !(status.contains("\nState:\tZ") && status.contains("\nThreads:\t1\n")))
 }
 
 fn once_free(config: &NodeConfig, looks: usize, mut pause: impl FnMut()) -> Result<(), BindError> {
@@ -151,7 +139,7 @@ fn end(nodes: &[Node], signal: Signal, what: &str) -> anyhow::Result<()> {
     let processes: Vec<_> = nodes.iter().map(Node::running).collect();
     let signalled: Vec<_> = nodes.iter().map(|node| (node, node.signal(signal))).collect();
     for ((node, was_running), process) in signalled.into_iter().zip(processes) {
-        while process.is_some_and(holds_on) {
+        while process.is_some_and(|process| platform::current().holds_resources(process)) {
             std::thread::sleep(PAUSE);
         }
         match was_running {

@@ -1,19 +1,17 @@
 //! When each record is to be sent: the first at once, then one every so often, whatever became of those before.
 
-use std::os::fd::OwnedFd;
+use std::io::ErrorKind;
+use std::os::fd::{AsFd as _, OwnedFd};
 use std::time::{Duration, Instant};
 
-use rustix::time::{
-    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
-};
 use tokio::io::unix::AsyncFd;
 
-/// A pace, kept by a timer of the kernel: that of the runtime only counts milliseconds.
+/// A pace, kept by a timer of the kernel where there is one: that of the runtime only counts milliseconds.
 #[derive(Debug)]
 pub(crate) struct Pace {
     start: Instant,
     interval: Duration,
-    timer: AsyncFd<OwnedFd>,
+    timer: Option<AsyncFd<OwnedFd>>,
 }
 
 impl Pace {
@@ -23,11 +21,14 @@ impl Pace {
         reason = "unsound only for what does not own its descriptor; an `OwnedFd` does, and its successor is unsafe"
     )]
     pub(crate) fn start(per_second: f64) -> anyhow::Result<Pace> {
-        let flags = TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC;
+        let timer = match platform::current().timer() {
+            Err(error) if error.kind() == ErrorKind::Unsupported => None,
+            timer => Some(AsyncFd::new(timer?)?),
+        };
         Ok(Pace {
             start: Instant::now(),
             interval: Duration::try_from_secs_f64(1.0 / per_second)?,
-            timer: AsyncFd::new(timerfd_create(TimerfdClockId::Monotonic, flags)?)?,
+            timer,
         })
     }
 
@@ -44,16 +45,13 @@ impl Pace {
             if wait.is_zero() {
                 return Ok(());
             }
-            let once = Itimerspec {
-                it_interval: Timespec {
-                    tv_sec: 0,
-                    tv_nsec: 0,
-                },
-                it_value: Timespec::try_from(wait)?,
+            let Some(timer) = &self.timer else {
+                tokio::time::sleep(wait).await;
+                continue;
             };
-            timerfd_settime(&self.timer, TimerfdTimerFlags::empty(), &once)?;
+            platform::current().set_timer(timer.as_fd(), wait)?;
             // Setting it anew takes back what it told: nothing has to be read.
-            self.timer.readable().await?.clear_ready();
+            timer.readable().await?.clear_ready();
         }
     }
 }
