@@ -2,8 +2,10 @@
 
 import os
 import platform
+import re
 import subprocess
 import time
+from contextlib import contextmanager
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -57,3 +59,17 @@ def consume(bootstrap, *options, runner=run):
 def assert_serves(bootstrap, *options, runner=run):
     produce(bootstrap, "hello", *options, runner=runner)
     assert consume(bootstrap, *options, runner=runner) == ["hello"]
+
+
+@contextmanager
+def node(arch, binary):
+    """Runs `gracchus dev` beside the binary, and yields its address."""
+    log = binary.with_name("log")
+    with log.open("w") as output:
+        command = [*emulator(arch), binary, "dev", "--port=0", "--no-console"]
+        process = subprocess.Popen(command, cwd=binary.parent, stdout=output, stderr=output)
+    try:
+        yield wait_until(lambda: re.search(r"serving (\S+);", log.read_text()), log.read_text)[1]
+    finally:
+        process.terminate()
+    assert process.wait(TIMEOUT) == 0

@@ -1,14 +1,12 @@
 """The tarballs, and the files that describe them."""
 
 import json
-import re
-import subprocess
 from pathlib import Path
 
 import pytest
 from cyclonedx.schema import SchemaVersion
 from cyclonedx.validation.json import JsonStrictValidator
-from support import ARCHS, ARTEFACTS, ROOT, TIMEOUT, artefact, assert_serves, emulator, run, wait_until
+from support import ARCHS, ARTEFACTS, ROOT, artefact, assert_serves, node, run
 
 BYTES_MAX = 40_000_000
 
@@ -23,15 +21,8 @@ def test_the_binary_of_a_tarball_serves(arch, tmp_path, report):
     for path in (ROOT, Path.home() / ".cargo", Path.home() / ".cache"):
         assert content.count(bytes(path)) == 0, f"the binary names {path}"
 
-    log = tmp_path / "log"
-    with log.open("w") as output:
-        command = [*emulator(arch), "./gracchus", "dev", "--port=0", "--no-console"]
-        node = subprocess.Popen(command, cwd=tmp_path, stdout=output, stderr=output)
-    try:
-        assert_serves(wait_until(lambda: re.search(r"serving (\S+);", log.read_text()), log.read_text)[1])
-    finally:
-        node.terminate()
-    assert node.wait(TIMEOUT) == 0
+    with node(arch, tmp_path / "gracchus") as bootstrap:
+        assert_serves(bootstrap)
     assert len(content) < BYTES_MAX
 
 

@@ -6,7 +6,7 @@ import zipfile
 from pathlib import Path
 
 import pytest
-from support import ARCHS, HOST, artefact, attempt, emulator, run, version
+from support import ARCHS, HOST, artefact, assert_serves, attempt, node, run, version
 
 USER_TESTS = """
 import json, os, subprocess, time, urllib.request
@@ -56,7 +56,8 @@ def test_a_wheel_is_valid_and_has_the_binary_of_its_architecture(arch, tmp_path)
         script = archive.getinfo(f"gracchus_server-{version()}.data/scripts/gracchus")
         binary = Path(archive.extract(script, tmp_path))
     binary.chmod(script.external_attr >> 16)
-    assert run(*emulator(arch), binary, "--version") == f"gracchus {version()}\n"
+    with node(arch, binary) as bootstrap:
+        assert_serves(bootstrap)
 
 
 @pytest.mark.parametrize("command", ["gracchus", "gracchus-server"])

@@ -34,9 +34,14 @@ const HELP: &str = "cargo xtask CHORE
                           --extend adds the current ones to those lists, at a release
 
   dist                    one static binary with its manual, completions and unit for systemd, in target/dist and packed
-  release [--arch ARCH]   tarballs, images, wheels, the Helm chart, an SBOM and checksums, in target/artefacts; installs its tools
+  release [--arch ARCH]   tarballs, images, deb and rpm, wheels, the Helm chart, the libraries, the book, an SBOM and checksums,
+                          in target/artefacts; installs its tools
   release [--arch ARCH] --verify [ARGS..]
                           installs and runs those artefacts; needs root. ARGS go to pytest
+  release [--arch ARCH] --reproduce
+                          builds the binaries again from a fresh clone, and compares them
+  portable check          cargo check for macOS
+  portable test [ARGS..]  the tests, with the system calls that macOS uses; ARGS go to nextest
 
   conformance [ARGS..]    foreign clients against the built binary; ARGS go to its `suites`:
                           [SUITE..] [--on one,one-tls,three,three-tls,own] [--only PREFIX..] [--again]
@@ -99,7 +104,8 @@ const HELP: &str = "cargo xtask CHORE
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
 Campaigns (crash, chaos, operations, scrub, crowds, growth, differ, rolling, upgrade, exactly-once, smoke, scenarios, security,
-starvation, interop, files, mixed, move, zookeeper, mirror, import, console, registry, rest, systems, sql, conformance, sim, fuzz, release)
+starvation, interop, files, mixed, move, zookeeper, mirror, import, console, registry, rest, systems, sql, conformance, sim, fuzz, release,
+portable)
 note what they found in campaigns/NAME.tsv.
 What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore
@@ -145,6 +151,7 @@ fn chore() -> Result<()> {
         ("released", [extend]) if extend == "--extend" => released::extend(),
         ("dist", []) => dist::dist(),
         ("release", rest) => release::release(rest),
+        ("portable", rest) => release::portable(rest),
         (_, rest) if campaign::JUDGES.contains(&chore) => campaign::conformance(chore, rest),
         ("console", rest) => web::console(rest),
         ("registry", rest) => web::registry(rest),

@@ -3,37 +3,78 @@
 use super::{Arch, Release, VERSION, gzip, install, staging};
 use crate::build::target_dir;
 use crate::dist;
-use crate::run::{root, run};
-use anyhow::Result;
+use crate::run::{output, root, run};
+use anyhow::{Context, Result};
+use std::collections::BTreeSet;
+use std::fs;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 /// Where [`build`] leaves the binary.
 pub(super) fn path(arch: Arch) -> PathBuf {
-    target_dir()
-        .join("cross")
-        .join(arch.target())
-        .join("dist/gracchus")
+    path_in(&target_dir().join("cross"), arch)
 }
 
-/// Zig provides musl and the linker for every architecture. The standard library is compiled too, so that one pinned toolchain
-/// is enough. No path or time of the build goes into the binary.
-pub(super) fn build(release: &Release, arch: Arch) -> Result<()> {
+fn path_in(target: &Path, arch: Arch) -> PathBuf {
+    target.join(arch.target()).join("dist/gracchus")
+}
+
+/// A cargo command for another target. Zig provides the C library and the linker. The standard library is compiled too, so that
+/// one pinned toolchain is enough.
+pub(super) fn cross(release: &Release, command: &str, target: &str) -> Result<Command> {
     let mut cargo = release.tool("cargo-zigbuild")?;
     cargo
-        .args("rustc --locked --package gracchus-cli --bin gracchus --profile dist".split(' '))
-        .args("-Zbuild-std -Ztrim-paths --config profile.dist.trim-paths=true".split(' '))
-        .args(["--target", &arch.target(), "--target-dir"])
-        .arg(target_dir().join("cross"))
+        .args([command, "--locked", "-Zbuild-std", "--target", target])
+        .env(
+            "CARGO_TARGET_DIR",
+            std::path::absolute(target_dir())?.join("cross"),
+        )
+        .envs([("RUSTC_BOOTSTRAP", "1"), ("CARGO_INCREMENTAL", "0")]);
+    Ok(cargo)
+}
+
+/// No path or time of the build goes into the binary.
+fn compile(release: &Release, arch: Arch) -> Result<Command> {
+    let mut cargo = cross(release, "rustc", &arch.target())?;
+    cargo
+        .args("--package gracchus-cli --bin gracchus --profile dist".split(' '))
+        .args("-Ztrim-paths --config profile.dist.trim-paths=true".split(' '))
+        .arg("-Zbuild-std-features=panic-unwind,backtrace,optimize_for_size")
         .args(["--", "-Clink-self-contained=no", "-Cstrip=symbols"])
-        .envs([
-            ("RUSTC_BOOTSTRAP", "1"),
-            ("CARGO_INCREMENTAL", "0"),
-            ("SOURCE_DATE_EPOCH", "0"),
-        ])
-        // It names the toolchain that runs this program.
-        .env_remove("CARGO");
-    run(&mut cargo)?;
+        .env("SOURCE_DATE_EPOCH", "0")
+        // Otherwise each optimized crate has its own instance of every generic function.
+        .env("CARGO_ENCODED_RUSTFLAGS", "-Zshare-generics=y");
+    Ok(cargo)
+}
+
+pub(super) fn build(release: &Release, arch: Arch) -> Result<()> {
+    run(&mut compile(release, arch)?)?;
     dist::is_static(&path(arch))
+}
+
+/// Builds the commit again, from a fresh clone in another directory, and returns whether the binary is identical.
+pub(super) fn is_reproduced(release: &Release, arch: Arch) -> Result<bool> {
+    let first = fs::read(path(arch)).context("run `cargo xtask release` first")?;
+    let clone = tempfile::tempdir()?;
+    run(Command::new("git")
+        .args(["clone", "--quiet"])
+        .arg(root())
+        .arg(clone.path()))?;
+    let target = clone.path().join("target");
+    run(compile(release, arch)?
+        .current_dir(&clone)
+        .env("CARGO_TARGET_DIR", &target))?;
+    Ok(fs::read(path_in(&target, arch))? == first)
+}
+
+/// The names of Kafka's scripts that the binary responds to, without `.sh`.
+pub(super) fn kafka_scripts(arch: Arch) -> Result<BTreeSet<String>> {
+    let commands = output(arch.command(&path(arch)).args(["reference", "commands"]))?;
+    let programs = commands.lines().filter_map(|line| line.split(' ').next());
+    Ok(programs
+        .filter(|it| it.starts_with("kafka-"))
+        .map(str::to_owned)
+        .collect())
 }
 
 /// The binary with its manual pages, completions, unit and licences.

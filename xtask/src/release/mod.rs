@@ -1,18 +1,24 @@
 //! `cargo xtask release`: builds the artefacts of one commit into `target/artefacts`. It publishes nothing.
 
 mod binary;
+mod book;
 mod components;
 mod image;
+mod libraries;
+mod packages;
+mod portable;
 mod rootfs;
 mod wheel;
 
 use crate::build::target_dir;
 use crate::ledger::{self, Ledger};
 use crate::run::{forget_own_package, git, output, root, run, step};
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+pub(crate) use portable::portable;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
 
@@ -55,8 +61,15 @@ impl Arch {
 #[derive(Debug, PartialEq, Eq)]
 struct Options {
     archs: Vec<Arch>,
-    /// The arguments for pytest, if the artefacts are to be tested instead of built.
-    verify: Option<Vec<String>>,
+    task: Task,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Task {
+    Build,
+    /// With the arguments for pytest.
+    Verify(Vec<String>),
+    Reproduce,
 }
 
 impl Options {
@@ -71,12 +84,13 @@ impl Options {
             }
             rest => (ARCHS.to_vec(), rest),
         };
-        let verify = match rest {
-            [] => None,
-            [flag, rest @ ..] if flag == "--verify" => Some(rest.to_vec()),
-            _ => bail!("usage: cargo xtask release [--arch ARCH] [--verify [PYTEST ARGS..]]"),
+        let task = match rest {
+            [] => Task::Build,
+            [flag, rest @ ..] if flag == "--verify" => Task::Verify(rest.to_vec()),
+            [flag] if flag == "--reproduce" => Task::Reproduce,
+            _ => bail!("usage: cargo xtask release [--arch ARCH] [--reproduce | --verify [PYTEST ARGS..]]"),
         };
-        Ok(Options { archs, verify })
+        Ok(Options { archs, task })
     }
 }
 
@@ -90,19 +104,21 @@ struct Release {
     timestamp: String,
 }
 
-/// Builds the artefacts, or with `--verify` tests them.
+/// Builds the artefacts, tests them, or builds their binaries again.
 pub(crate) fn release(arguments: &[String]) -> Result<()> {
     let options = Options::parse(arguments)?;
     let release = Release::prepare()?;
-    match &options.verify {
-        None => release.build(&options.archs),
-        Some(rest) => {
+    match &options.task {
+        Task::Build => release.build(&options.archs),
+        Task::Reproduce => options.archs.iter().try_for_each(|arch| release.reproduce(*arch)),
+        Task::Verify(rest) => {
             let archs: Vec<_> = options.archs.iter().map(|arch| arch.name).collect();
             let mut pytest = release.tool("pytest")?;
             pytest
                 .args(["tests/artefacts", "-q", "-p", "no:cacheprovider"])
                 .args(rest);
             pytest.env("GRACCHUS_ARTEFACTS", &release.artefacts);
+            pytest.env("GRACCHUS_CLEAN_ROOT", release.tools.join("debian/root.tar"));
             pytest.env("GRACCHUS_ARCHS", archs.join(" "));
             Ledger::open("release")?.run(&mut pytest, arguments)
         }
@@ -134,11 +150,14 @@ impl Release {
             step(arch.name, || {
                 binary::build(self, arch)?;
                 binary::pack(self, arch, &notices)?;
+                packages::pack(self, arch, &notices)?;
                 wheel::pack(self, arch, &notices)
             })?;
         }
         step("image", || image::pack(self, archs, &notices))?;
         step("chart", || self.pack_chart())?;
+        step("libraries", || libraries::pack(self))?;
+        step("book", || book::pack(self))?;
         let mut names = Vec::new();
         for file in files_in(&self.artefacts)? {
             println!("{:>10}  {}", fs::metadata(&file)?.len(), file.display());
@@ -146,6 +165,21 @@ impl Release {
         }
         let sums = output(Command::new("sha256sum").current_dir(&self.artefacts).args(names))?;
         Ok(fs::write(self.artefacts.join("SHA256SUMS"), sums)?)
+    }
+
+    fn reproduce(&self, arch: Arch) -> Result<()> {
+        let ledger = Ledger::open("release")?;
+        let is_same = binary::is_reproduced(self, arch)?;
+        let result = if is_same {
+            "an identical binary"
+        } else {
+            "a different binary"
+        };
+        let result = format!("a second build gives {result}");
+        ledger.note(&format!("--arch {} --reproduce", arch.name), is_same, &result)?;
+        ensure!(is_same, "{result}");
+        println!("{result}");
+        Ok(())
     }
 
     fn pack_chart(&self) -> Result<()> {
@@ -163,6 +197,8 @@ impl Release {
         let path = std::env::join_paths(own.into_iter().chain(std::env::split_paths(&inherited)))?;
         let mut command = Command::new(program);
         command.current_dir(root()).env("PATH", path);
+        // They name the toolchain that runs this program. The pinned rustc would load its libraries, and use its sysroot.
+        command.env_remove("CARGO").env_remove("LD_LIBRARY_PATH");
         forget_own_package(&mut command);
         Ok(command)
     }
@@ -232,7 +268,7 @@ mod tests {
         assert_eq!(parse("").unwrap().archs, ARCHS);
         let expected = Options {
             archs: vec![ARCHS[1]],
-            verify: Some(vec!["-k".to_owned(), "wheel".to_owned()]),
+            task: Task::Verify(vec!["-k".to_owned(), "wheel".to_owned()]),
         };
         assert_eq!(parse("--arch arm64 --verify -k wheel").unwrap(), expected);
         let refusal = parse("--arch sparc").unwrap_err().to_string();

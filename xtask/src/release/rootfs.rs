@@ -3,7 +3,6 @@
 use super::{Arch, Release, binary, files_in, install, staging};
 use crate::run::{output, root, run};
 use anyhow::Result;
-use std::collections::BTreeSet;
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
@@ -80,12 +79,7 @@ pub(super) fn shell_layer(release: &Release, arch: Arch) -> Result<PathBuf> {
             symlink("busybox", bin.join(applet))?;
         }
     }
-    let commands = output(arch.command(&binary::path(arch)).args(["reference", "commands"]))?;
-    let programs = commands.lines().filter_map(|line| line.split(' ').next());
-    for script in programs
-        .filter(|it| it.starts_with("kafka-"))
-        .collect::<BTreeSet<_>>()
-    {
+    for script in binary::kafka_scripts(arch)? {
         for (directory, ending) in SCRIPT_LINKS {
             fs::create_dir_all(stage.join(directory))?;
             symlink(
