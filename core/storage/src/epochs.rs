@@ -51,7 +51,8 @@ impl LeaderEpochs {
     /// Reads the file; a file that is missing or makes no sense counts as empty, and what recovery finds in the log
     /// takes its place.
     pub(crate) fn load(disk: &dyn Disk, path: PathBuf) -> io::Result<LeaderEpochs> {
-        let content = disk.read_if_there(&path)?.unwrap_or_default();
+        // It may be renamed before it is durable, and a torn last line would still parse, as a smaller offset.
+        let content = disk.read_if_there(&path)?.filter(|it| it.ends_with(b"\n")).unwrap_or_default();
         let mut epochs = LeaderEpochs::empty(path);
         for entry in parse_epochs(&content).unwrap_or_default() {
             epochs.push(entry);

@@ -209,3 +209,20 @@ fn a_start_keeps_the_epoch_starts_that_compaction_has_removed_from_the_batches()
     let epochs = [0, 4, 5].map(|offset| log.epoch_of(Offset(offset)).map(|epoch| epoch.0));
     assert_eq!(epochs, [Some(1), Some(1), Some(2)]);
 }
+
+// Found by the simulator.
+#[test]
+fn no_prefix_of_the_epoch_file_is_believed() {
+    let disk = SimDisk::new(1);
+    let mut log = create(&disk, LogConfig::default());
+    (0..14).for_each(|offset| append_in(&mut log, offset / 12));
+    sync(&mut log);
+    let path = std::path::Path::new("/data/t-0/leader-epoch-checkpoint");
+    let (expected, whole) = (epochs_of(&log), disk.read(path).unwrap());
+    assert!(whole.ends_with(b"1 12\n"));
+    for length in 0..whole.len() {
+        disk.replace(path, &whole[..length]).unwrap();
+        let (log, _) = reopen(&disk, LogConfig::default(), Shutdown::Unclean, 0);
+        assert_eq!(epochs_of(&log), expected, "{length}");
+    }
+}
