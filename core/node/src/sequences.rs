@@ -126,6 +126,17 @@ impl RefusedBatches {
             .is_some_and(|first| first >= expected)
     }
 
+    /// Whether a batch that skips the one at `expected` gets one retry, at a leader that has inherited its producer. The previous
+    /// leader may have just refused that one, and librdkafka can send the next before it has queued the retry.
+    pub fn allows_retry(&mut self, batch: Sequence, expected: i32, now_ms: i64) -> bool {
+        let is_noted = |all: &Self| all.0.get(&batch.producer_id).is_some_and(|(it, _)| *it == batch);
+        if batch.first <= expected || is_noted(self) {
+            return false;
+        }
+        self.note(batch, now_ms, || true);
+        is_noted(self)
+    }
+
     fn preceding(&self, batch: Sequence, now_ms: i64) -> Option<i32> {
         let (refused, at_ms) = self.0.get(&batch.producer_id)?;
         (refused.precedes(batch) && now_ms - at_ms < MEMORY_MS).then_some(refused.first)

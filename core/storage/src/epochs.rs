@@ -52,7 +52,10 @@ impl LeaderEpochs {
     /// takes its place.
     pub(crate) fn load(disk: &dyn Disk, path: PathBuf) -> io::Result<LeaderEpochs> {
         // It may be renamed before it is durable, and a torn last line would still parse, as a smaller offset.
-        let content = disk.read_if_there(&path)?.filter(|it| it.ends_with(b"\n")).unwrap_or_default();
+        let content = disk
+            .read_if_there(&path)?
+            .filter(|it| it.ends_with(b"\n"))
+            .unwrap_or_default();
         let mut epochs = LeaderEpochs::empty(path);
         for entry in parse_epochs(&content).unwrap_or_default() {
             epochs.push(entry);

@@ -15,7 +15,7 @@ mod offsets;
 mod upkeep;
 mod watermark;
 
-use model::{BrokerId, LeaderEpoch, Offset};
+use model::{BrokerId, LeaderEpoch, Offset, ProducerId};
 use planted::Plant;
 use storage::Log;
 
@@ -225,6 +225,15 @@ impl<P, F: Clone> Replica<P, F> {
     /// themselves with what a power cut takes. To be synced at once, whatever the topic's durability.
     pub fn is_recovering(&self) -> bool {
         matches!(&self.role, Role::Leader(leading) if leading.recovery == Recovery::ToSync)
+    }
+
+    /// Whether this leader took over within a producer's last five batches, so that one in flight may have gone to another broker.
+    pub fn has_inherited(&self, producer_id: ProducerId) -> bool {
+        let Role::Leader(leading) = &self.role else {
+            return false;
+        };
+        let oldest = self.log.oldest_producer_offset(producer_id);
+        !leading.followers.is_empty() && oldest.is_some_and(|oldest| oldest < leading.epoch_start)
     }
 
     /// Ends the wait for a durable log once there is one.

@@ -214,6 +214,11 @@ impl Log {
         self.producers.epoch(producer_id)
     }
 
+    /// Where the oldest of a producer's last five batches ends.
+    pub fn oldest_producer_offset(&self, producer_id: ProducerId) -> Option<Offset> {
+        self.producers.oldest_offset(producer_id)
+    }
+
     /// The epoch of the coordinator that wrote a producer's last marker; `None` where none is known.
     pub fn coordinator_epoch(&self, producer_id: ProducerId) -> Option<i32> {
         self.producers.coordinator_epoch(producer_id)

@@ -94,6 +94,10 @@ impl Producers {
         self.entries.get(&producer_id).map(|entry| entry.epoch)
     }
 
+    pub(crate) fn oldest_offset(&self, producer_id: ProducerId) -> Option<Offset> {
+        Some(self.entries.get(&producer_id)?.batches().first()?.last_offset)
+    }
+
     pub(crate) fn coordinator_epoch(&self, producer_id: ProducerId) -> Option<i32> {
         let entry = self.entries.get(&producer_id)?;
         Some(entry.coordinator_epoch).filter(|epoch| *epoch >= 0)

@@ -41,12 +41,14 @@ impl HostedPartition {
         earlier
     }
 
-    /// See [`RefusedBatches::explains_gap`].
+    /// See [`RefusedBatches::explains_gap`] and [`RefusedBatches::allows_retry`].
     pub fn follows_refused(&self, batch: Sequence, expected: i32) -> bool {
-        self.skipped
-            .refused
-            .lock()
-            .explains_gap(batch, expected, steady_ms())
+        let is_inherited = self.with(|replica, _| replica.has_inherited(batch.producer_id)) == Some(true);
+        let (mut refused, now_ms) = (self.skipped.refused.lock(), steady_ms());
+        let follows = refused.explains_gap(batch, expected, now_ms)
+            || is_inherited && refused.allows_retry(batch, expected, now_ms);
+        self.skipped.has_any.store(!refused.is_empty(), Ordering::Release);
+        follows
     }
 }
 

@@ -68,8 +68,13 @@ impl Node {
                 }
                 Err(refused) => refused,
             };
-            let explains_gap =
-                |expected| sequence.is_some_and(|it| hosted.refused.explains_gap(it, expected, now_ms));
+            let explains_gap = |expected| {
+                sequence.is_some_and(|it| {
+                    hosted.refused.explains_gap(it, expected, now_ms)
+                        || hosted.replica.has_inherited(it.producer_id)
+                            && hosted.refused.allows_retry(it, expected, now_ms)
+                })
+            };
             Err(match Refusal::of(&refused, || may_be_deposed, explains_gap) {
                 Refusal::Retriable => {
                     sequence.inspect(|batch| hosted.refused.note(*batch, now_ms, || is_known));

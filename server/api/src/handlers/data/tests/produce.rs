@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use broker_replicas::Sequence;
+use metadata::MetadataRecord;
 use model::Offset;
+use wire::internal::metadata_log::PartitionChangeRecord;
 use wire::records::{Codec, Compression, TimestampType};
 
 use super::*;
@@ -425,6 +427,33 @@ fn a_batch_behind_one_that_was_refused_for_the_moment_is_refused_for_the_moment_
         ErrorCode::OutOfOrderSequenceNumber,
         "nothing before it was refused"
     );
+}
+
+// Found by a slow link: librdkafka bumped its epoch, and duplicated what was unacknowledged in other partitions.
+#[test]
+fn a_batch_that_overtakes_one_sent_to_the_previous_leader_is_retried_once() {
+    use ErrorCode::{NotEnoughReplicas, OutOfOrderSequenceNumber};
+    let mut fixture = Fixture::new();
+    let topic_id = fixture.topic("orders", 1, &[]);
+    send(&fixture, idempotent(0, 0, 1));
+    fixture.apply([MetadataRecord::PartitionChange(PartitionChangeRecord {
+        topic_id,
+        partition_id: 0,
+        leader: 1,
+        replicas: Some(vec![1, 2]),
+        directories: Some(vec![model::Uuid::ZERO; 2]),
+        ..PartitionChangeRecord::default()
+    })]);
+    let sent = |sequence| code(&send(&fixture, idempotent(0, sequence, 1)));
+    assert_eq!(
+        [1, 3, 4].map(sent),
+        [ErrorCode::None, NotEnoughReplicas, NotEnoughReplicas]
+    );
+    assert_eq!([2, 3].map(sent), [ErrorCode::None; 2]);
+    // A batch that is really lost.
+    assert_eq!([5, 5].map(sent), [NotEnoughReplicas, OutOfOrderSequenceNumber]);
+    assert_eq!([4, 5].map(sent), [ErrorCode::None; 2]);
+    assert_eq!(sent(7), OutOfOrderSequenceNumber, "five batches later");
 }
 
 #[test]
