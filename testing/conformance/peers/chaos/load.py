@@ -51,6 +51,7 @@ def produce_until_broken(name):
         "enable.idempotence": PRODUCER == "idempotent", "acks": "all", "linger.ms": 2, "delivery.timeout.ms": 2147483647,
         "retry.backoff.ms": 20, "retry.backoff.max.ms": 200, "queue.buffering.max.messages": 3000,
         "request.timeout.ms": 10000,
+        "debug": "eos",  # says why a producer bumps its epoch, which can duplicate records
     })
     broken = threading.Event()
 

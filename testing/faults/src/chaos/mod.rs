@@ -33,6 +33,7 @@ use clocks::Clocks;
 use cluster::{Cluster, HEARTBEAT_MS, NODES, SESSION_MS};
 use faults::Kind;
 use ledger::{Ledger, Round};
+use network::Peer;
 
 /// How many rounds of what.
 #[derive(Args)]
@@ -391,7 +392,14 @@ const CONTROLS: [Control; 3] = [
         name: "control without idempotence",
         settings: &[],
         producers: Producers::Plain,
-        strike: |cluster| cluster.kill(&[0, 1, 2]),
+        strike: |cluster| {
+            // A kill alone seldom falls between an append and its response.
+            for node in 0..NODES {
+                cluster.network.cut(Peer::Node(node), Peer::Clients)?;
+            }
+            std::thread::sleep(Duration::from_millis(500));
+            cluster.kill(&[0, 1, 2])
+        },
         shows: Anomaly::Duplicate,
     },
     Control {
