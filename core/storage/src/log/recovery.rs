@@ -241,7 +241,13 @@ impl Opening {
             let file = segment.log_file()?;
             let mut scanner = Scanner::new(&*file, 0, segment.size());
             let mut begun: Vec<(LeaderEpoch, Offset)> = Vec::new();
+            let mut next_offset = segment.base_offset();
             while let Step::Entry(entry) = scanner.step()? {
+                // Nothing is verified yet. With the offset of a torn header, an epoch would replace all before it.
+                if entry.header.is_some() && entry.base_offset < next_offset {
+                    continue;
+                }
+                next_offset = entry.next_offset();
                 if begun
                     .last()
                     .is_none_or(|(latest, _)| *latest != entry.leader_epoch)

@@ -217,7 +217,7 @@ fn no_prefix_of_the_epoch_file_is_believed() {
     let mut log = create(&disk, LogConfig::default());
     (0..14).for_each(|offset| append_in(&mut log, offset / 12));
     sync(&mut log);
-    let path = std::path::Path::new("/data/t-0/leader-epoch-checkpoint");
+    let path = std::path::Path::new(EPOCHS);
     let (expected, whole) = (epochs_of(&log), disk.read(path).unwrap());
     assert!(whole.ends_with(b"1 12\n"));
     for length in 0..whole.len() {
@@ -225,4 +225,20 @@ fn no_prefix_of_the_epoch_file_is_believed() {
         let (log, _) = reopen(&disk, LogConfig::default(), Shutdown::Unclean, 0);
         assert_eq!(epochs_of(&log), expected, "{length}");
     }
+}
+
+#[test]
+fn a_torn_header_changes_no_epoch_of_the_batches_before_it() {
+    let disk = SimDisk::new(1);
+    let mut log = create(&disk, LogConfig::default());
+    [0, 2, 4].into_iter().for_each(|epoch| append_in(&mut log, epoch));
+    sync(&mut log);
+    let segment = std::path::Path::new("/data/t-0/00000000000000000000.log");
+    let mut bytes = disk.read(segment).unwrap();
+    let last = bytes.len() / 3 * 2;
+    bytes[last..last + 8].fill(0);
+    disk.replace(segment, &bytes).unwrap();
+    disk.replace(EPOCHS.as_ref(), b"").unwrap();
+    let (log, _) = reopen(&disk, LogConfig::default(), Shutdown::Unclean, 0);
+    assert_eq!(epochs_of(&log), [0, 2].map(|epoch| Some(LeaderEpoch(epoch))));
 }
