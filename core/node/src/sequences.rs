@@ -84,7 +84,15 @@ impl Refusal {
 /// The batches that one partition has refused with a retriable error: the last of each producer, or the first of one that the
 /// log does not know.
 #[derive(Debug, Default)]
-pub struct RefusedBatches(BTreeMap<ProducerId, (Sequence, i64)>);
+pub struct RefusedBatches(BTreeMap<ProducerId, Refused>);
+
+#[derive(Debug)]
+struct Refused {
+    batch: Sequence,
+    at_ms: i64,
+    /// See [`RefusedBatches::allows_retry`].
+    has_had_retry: bool,
+}
 
 impl RefusedBatches {
     /// Whether nothing is remembered.
@@ -98,10 +106,15 @@ impl RefusedBatches {
             return;
         }
         if self.0.len() >= PRODUCERS_MAX {
-            self.0.retain(|_, (_, at_ms)| now_ms - *at_ms < MEMORY_MS);
+            self.0.retain(|_, it| now_ms - it.at_ms < MEMORY_MS);
         }
         if self.0.len() < PRODUCERS_MAX || self.0.contains_key(&batch.producer_id) {
-            self.0.insert(batch.producer_id, (batch, now_ms));
+            let refused = Refused {
+                batch,
+                at_ms: now_ms,
+                has_had_retry: false,
+            };
+            self.0.insert(batch.producer_id, refused);
         }
     }
 
@@ -113,7 +126,11 @@ impl RefusedBatches {
         now_ms: i64,
         is_known: impl FnOnce() -> bool,
     ) -> Option<i32> {
-        while let Some(old) = self.0.first_entry().filter(|it| now_ms - it.get().1 >= MEMORY_MS) {
+        while let Some(old) = self
+            .0
+            .first_entry()
+            .filter(|it| now_ms - it.get().at_ms >= MEMORY_MS)
+        {
             old.remove();
         }
         self.preceding(batch, now_ms)
@@ -129,16 +146,21 @@ impl RefusedBatches {
     /// Whether a batch that skips the one at `expected` gets one retry, at a leader that has inherited its producer. The previous
     /// leader may have just refused that one, and librdkafka can send the next before it has queued the retry.
     pub fn allows_retry(&mut self, batch: Sequence, expected: i32, now_ms: i64) -> bool {
-        let is_noted = |all: &Self| all.0.get(&batch.producer_id).is_some_and(|(it, _)| *it == batch);
-        if batch.first <= expected || is_noted(self) {
+        let is_spent = |it: &Refused| it.batch == batch && it.has_had_retry;
+        if batch.first <= expected || self.0.get(&batch.producer_id).is_some_and(is_spent) {
             return false;
         }
         self.note(batch, now_ms, || true);
-        is_noted(self)
+        let noted = self.0.get_mut(&batch.producer_id);
+        noted.map(|it| it.has_had_retry = true).is_some()
     }
 
     fn preceding(&self, batch: Sequence, now_ms: i64) -> Option<i32> {
-        let (refused, at_ms) = self.0.get(&batch.producer_id)?;
+        let Refused {
+            batch: refused,
+            at_ms,
+            ..
+        } = self.0.get(&batch.producer_id)?;
         (refused.precedes(batch) && now_ms - at_ms < MEMORY_MS).then_some(refused.first)
     }
 }

@@ -450,7 +450,13 @@ fn a_batch_that_overtakes_one_sent_to_the_previous_leader_is_retried_once() {
         [ErrorCode::None, NotEnoughReplicas, NotEnoughReplicas]
     );
     assert_eq!([2, 3].map(sent), [ErrorCode::None; 2]);
-    // A batch that is really lost.
+    // A batch that is really lost. An earlier refusal for another reason does not count as the retry.
+    let orders = fixture.replicas().partition("orders", 0).unwrap();
+    orders.refused_for_now(Sequence {
+        producer_id: ProducerId(9),
+        epoch: ProducerEpoch(0),
+        first: 5,
+    });
     assert_eq!([5, 5].map(sent), [NotEnoughReplicas, OutOfOrderSequenceNumber]);
     assert_eq!([4, 5].map(sent), [ErrorCode::None; 2]);
     assert_eq!(sent(7), OutOfOrderSequenceNumber, "five batches later");
