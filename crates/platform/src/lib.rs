@@ -161,12 +161,15 @@ struct Portable;
 impl Platform for Portable {}
 
 /// The machine's memory in bytes.
-#[expect(unsafe_code, reason = "rustix has no portable call for it")]
 pub fn memory_bytes() -> Option<usize> {
-    // SAFETY: `sysconf` takes no pointer.
-    let pages = unsafe { libc::sysconf(libc::_SC_PHYS_PAGES) };
-    let pages = usize::try_from(pages).ok()?;
-    Some(pages.saturating_mul(rustix::param::page_size()))
+    Some(sysconf(libc::_SC_PHYS_PAGES)?.saturating_mul(sysconf(libc::_SC_PAGESIZE)?))
+}
+
+/// Also for the page size: rustix reads the kernel's auxiliary vector for that, and crashes under Valgrind.
+#[expect(unsafe_code, reason = "rustix has no `sysconf`")]
+fn sysconf(name: libc::c_int) -> Option<usize> {
+    // SAFETY: it takes no pointer.
+    usize::try_from(unsafe { libc::sysconf(name) }).ok()
 }
 
 fn unsupported<T>() -> io::Result<T> {

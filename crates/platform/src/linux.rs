@@ -18,7 +18,7 @@ use rustix::net::SendFlags;
 use rustix::process::Pid;
 use rustix::time::{Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec};
 
-use crate::{Follows, Platform, send_with, unsupported};
+use crate::{Follows, Platform, send_with, sysconf, unsupported};
 
 /// The `statfs` types of ext4, XFS and tmpfs. Elsewhere `syncfs` may succeed without making data durable: FUSE does not pass
 /// it to its daemon, and overlayfs does not report the write errors of the file system below it.
@@ -130,7 +130,7 @@ impl Platform for Linux {
     #[expect(unsafe_code, reason = "no crate advises on heap memory safely")]
     fn use_huge_pages(&self, memory: &mut [MaybeUninit<u8>]) {
         // The kernel would round the length up, and discard what lies behind.
-        if !memory.len().is_multiple_of(rustix::param::page_size()) {
+        if !sysconf(libc::_SC_PAGESIZE).is_some_and(|page| memory.len().is_multiple_of(page)) {
             return;
         }
         // The allocator may have touched this memory, and small pages that exist are not replaced.
