@@ -241,13 +241,17 @@ impl Opening {
             let file = segment.log_file()?;
             let mut scanner = Scanner::new(&*file, 0, segment.size());
             let mut begun: Vec<(LeaderEpoch, Offset)> = Vec::new();
-            let mut next_offset = segment.base_offset();
+            let mut lowest_offset = segment.base_offset();
             while let Step::Entry(entry) = scanner.step()? {
-                // Nothing is verified yet. With the offset of a torn header, an epoch would replace all before it.
-                if entry.header.is_some() && entry.base_offset < next_offset {
-                    continue;
+                if let Some(header) = &entry.header {
+                    // Nothing is verified yet. With the offset of a torn header, an epoch would replace all before it.
+                    if entry.base_offset < lowest_offset {
+                        continue;
+                    }
+                    // The lower of two bounds, so that one corrupt field hides no later batch.
+                    let counted = Offset(lowest_offset.0.saturating_add(header.record_count.into()));
+                    lowest_offset = entry.next_offset().min(counted);
                 }
-                next_offset = entry.next_offset();
                 if begun
                     .last()
                     .is_none_or(|(latest, _)| *latest != entry.leader_epoch)

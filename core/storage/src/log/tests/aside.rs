@@ -242,3 +242,19 @@ fn a_torn_header_changes_no_epoch_of_the_batches_before_it() {
     let (log, _) = reopen(&disk, LogConfig::default(), Shutdown::Unclean, 0);
     assert_eq!(epochs_of(&log), [0, 2].map(|epoch| Some(LeaderEpoch(epoch))));
 }
+
+#[test]
+fn a_corrupt_offset_in_a_flushed_segment_hides_no_later_epoch() {
+    let disk = SimDisk::new(1);
+    let mut log = create(&disk, small());
+    (0..20).for_each(|offset| append_in(&mut log, offset / 5));
+    sync(&mut log);
+    let expected = epochs_of(&log);
+    let segment = std::path::Path::new("/data/t-0/00000000000000000000.log");
+    let mut bytes = disk.read(segment).unwrap();
+    bytes[batch(&["x"]).len() + 7] |= 0x40;
+    disk.replace(segment, &bytes).unwrap();
+    disk.replace(EPOCHS.as_ref(), b"").unwrap();
+    let (log, _) = reopen(&disk, small(), Shutdown::Clean, 20);
+    assert_eq!(epochs_of(&log), expected);
+}
