@@ -165,7 +165,12 @@ pub fn memory_bytes() -> Option<usize> {
     Some(sysconf(libc::_SC_PHYS_PAGES)?.saturating_mul(sysconf(libc::_SC_PAGESIZE)?))
 }
 
-/// Also for the page size: rustix reads the kernel's auxiliary vector for that, and crashes under Valgrind.
+/// The unit of the CPU times in `/proc`.
+pub fn clock_ticks_per_second() -> u64 {
+    sysconf(libc::_SC_CLK_TCK).map_or(100, |ticks| ticks.max(1) as u64)
+}
+
+/// Used instead of `rustix::param`, which reads the kernel's auxiliary vector and crashes under Valgrind.
 #[expect(unsafe_code, reason = "rustix has no `sysconf`")]
 fn sysconf(name: libc::c_int) -> Option<usize> {
     // SAFETY: it takes no pointer.

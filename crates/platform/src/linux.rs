@@ -107,7 +107,8 @@ impl Platform for Linux {
     }
 
     fn evict(&self, file: BorrowedFd<'_>, position: u64) -> io::Result<()> {
-        let from = eviction_start(position, rustix::param::page_size() as u64);
+        let page_size = sysconf(libc::_SC_PAGESIZE).map_or_else(unsupported, Ok)?;
+        let from = eviction_start(position, page_size as u64);
         Ok(rustix::fs::fadvise(file, from, None, Advice::DontNeed)?)
     }
 

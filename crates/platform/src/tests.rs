@@ -12,6 +12,13 @@ fn both() -> [&'static dyn Platform; 2] {
 }
 
 #[test]
+#[cfg(target_os = "linux")]
+fn the_variable_forces_the_portable_calls() {
+    let is_forced = std::env::var("GRACCHUS_PORTABLE").is_ok_and(|value| value == "1");
+    assert_eq!(current().timer().is_err(), is_forced);
+}
+
+#[test]
 fn a_file_is_sent_from_a_position_up_to_its_end() {
     let mut file = tempfile::tempfile().unwrap();
     file.write_all(b"0123456789").unwrap();

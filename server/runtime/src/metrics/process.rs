@@ -48,7 +48,7 @@ pub fn write(page: &mut Page) {
 /// The CPU time of all threads, in microseconds.
 pub fn cpu_us() -> Option<u64> {
     let spent = cpu_ticks(&fs::read_to_string("/proc/self/stat").ok()?)?;
-    Some(spent.saturating_mul(1_000_000) / rustix::param::clock_ticks_per_second().max(1))
+    Some(spent.saturating_mul(1_000_000) / platform::clock_ticks_per_second())
 }
 
 pub fn resident_bytes() -> Option<u64> {
@@ -57,7 +57,7 @@ pub fn resident_bytes() -> Option<u64> {
 
 /// The CPU time of the threads of this process whose names begin so, in microseconds.
 pub(crate) fn cpu_us_of_threads(name: &str) -> u64 {
-    let ticks = rustix::param::clock_ticks_per_second().max(1);
+    let ticks = platform::clock_ticks_per_second();
     let Ok(threads) = fs::read_dir("/proc/self/task") else {
         return 0;
     };
