@@ -3,6 +3,7 @@
 import gzip
 import json
 import os
+import statistics
 import time
 
 import pytest
@@ -10,6 +11,7 @@ from containers import Image
 from support import ARCHS, PLATFORMS, artefact, assert_serves, consume, emulator, run, version
 
 BYTES_MAX = 30_000_000
+IDLE_MEGABYTES_MAX = 50
 
 
 @pytest.mark.parametrize("arch", ARCHS)
@@ -29,7 +31,7 @@ def test_an_image_is_small_and_has_the_programs_of_its_architecture(arch, tmp_pa
 def test_without_variables_it_serves_a_published_port_and_keeps_its_records(image, network):
     mounts = {"/var/lib/kafka/data": network.volume("data", image, "/var/lib/kafka/data")}
     network.publish(9092, "kafka", 9092)
-    container = network.start(image, mounts=mounts, env={"KAFKA_HEAP_OPTS": "-Xmx1g"}).wait_for()
+    container = network.start(image, mounts=mounts, env={"KAFKA_HEAP_OPTS": "-Xmx1g", "KAFKA_VERSION": 3}).wait_for()
     assert container.status()["Uid"] == ["1000"] * 4
     assert_serves("localhost:9092", runner=network.run)
     assert container.stop() == 0
@@ -49,6 +51,7 @@ def test_start_time_and_idle_memory(image, network, report):
         assert container.stop() == 0
     report("image, ready after", seconds, "s")
     report("image, idle and resident", megabytes, "MB")
+    assert statistics.median(megabytes) < IDLE_MEGABYTES_MAX
 
 
 def writable(directory):
@@ -71,6 +74,21 @@ def test_existing_data_is_preferred_to_an_empty_volume(path, image, network, tmp
     assert network.start(image, mounts=mounts).wait_for().stop() == 0
     network.start(image, mounts={**mounts, "/tmp/kraft-combined-logs": writable(tmp_path / "empty")}).wait_for()
     assert not list((tmp_path / "empty").iterdir())
+
+
+def test_a_volume_of_another_user_stops_the_start(image, network, tmp_path):
+    (tmp_path / "volume").mkdir(mode=0o700)
+    container = network.start(image, mounts={"/bitnami/kafka/data": tmp_path / "volume"})
+    assert container.wait() != 0 and "/bitnami/kafka/data" in container.log() and "chown" in container.log()
+
+
+def test_the_documented_variables_publish_the_console_and_the_registry(image, network):
+    listeners = {f"KAFKA_{it}_LISTENER": "http://0.0.0.0:8080" for it in ("CONSOLE", "SCHEMA_REGISTRY")}
+    network.publish(8080, "kafka", 8080)
+    network.start(image, env={**listeners, "KAFKA_WEB_INSECURE": "true", "KAFKA_WEB_HOSTS": "kafka"}).wait_for("registry")
+    get = ["curl", "--noproxy", "*", "--fail"]
+    assert "<html" in network.run(*get, "http://localhost:8080/")
+    assert network.run(*get, "http://kafka:8080/subjects") == "[]"
 
 
 @pytest.mark.parametrize("directory", ["/mnt/shared/config", "/bitnami/kafka/config"])
@@ -102,6 +120,6 @@ def test_the_minimal_image_serves_without_a_shell(network, tmp_path):
     image = Image(tmp_path, f"{version()}-minimal")
     assert [it.name for it in (image.rootfs / "usr/bin").iterdir()] == ["gracchus"]
     network.publish(9092, "kafka", 9092)
-    container = network.start(image, env={"KAFKA_ADVERTISED_LISTENERS": "PLAINTEXT://localhost:9092"}).wait_for()
+    container = network.start(image).wait_for()
     assert_serves("localhost:9092", runner=network.run)
     assert container.stop() == 0

@@ -37,6 +37,10 @@ pub(crate) fn remedy(error: &std::io::Error) -> &'static str {
         _ if Shortage::behind(error) == Some(Shortage::Descriptors) => {
             "raise the limit of open files (ulimit -n)"
         }
+        ErrorKind::PermissionDenied => {
+            "give this user access to it with chown (the container image runs as user 1000), or set log.dirs (or \
+             --data-dir of `gracchus dev`) to another directory"
+        }
         _ => "set log.dirs (or --data-dir of `gracchus dev`) to directories that this user can write to",
     }
 }

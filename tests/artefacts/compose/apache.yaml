@@ -37,3 +37,5 @@ services:
       <<: *environment
       KAFKA_NODE_ID: 3
       KAFKA_ADVERTISED_LISTENERS: INTERNAL://three:19092,HOST://localhost:9095
+
+volumes: { one: {}, two: {}, three: {} }

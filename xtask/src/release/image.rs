@@ -56,7 +56,7 @@ fn config(release: &Release, command: &[&str]) -> Value {
     json!({
         "User": format!("{}:0", rootfs::UID),
         "Cmd": command,
-        "Env": ["PATH=/usr/local/bin:/usr/bin:/usr/sbin", "HOME=/home/appuser"],
+        "Env": ["PATH=/usr/local/bin:/usr/bin:/usr/sbin", "HOME=/home/appuser", "GRACCHUS_IN_IMAGE=1"],
         "WorkingDir": "/home/appuser",
         "ExposedPorts": {"9092/tcp": {}},
         "Volumes": {"/var/lib/kafka/data": {}},

@@ -1,6 +1,7 @@
 //! Nodes that start from the variables of the apache/kafka, confluentinc/cp-kafka and bitnami/kafka images.
 
 use std::io::{BufRead as _, BufReader};
+use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -392,6 +393,10 @@ fn listeners_are_derived_as_each_image_does() {
         ("", "PLAINTEXT://localhost:9092"),
         ("KAFKA_PORT=7", "PLAINTEXT://localhost:7"),
         (
+            "GRACCHUS_IN_IMAGE=1\nKAFKA_VERSION=3\nKAFKA_PORT=tcp://10.0.0.1:1",
+            "PLAINTEXT://0.0.0.0:9092",
+        ),
+        (
             "CLUSTER_ID=a\nKAFKA_PORT=tcp://10.0.0.1:1",
             "PLAINTEXT://0.0.0.0:9092",
         ),
@@ -432,6 +437,63 @@ fn data_in_tmp_is_used_only_with_container_variables_and_only_if_it_is_the_only_
     container.mount("bitnami/kafka/data/meta.properties", "");
     container.assert_refused("server", &[CONFLUENT], "choose with KAFKA_LOG_DIRS");
     assert_eq!(dirs(APACHE), [PathBuf::from("volume")]);
+}
+
+#[test]
+fn in_the_image_a_volume_at_a_default_path_of_kafka_comes_before_the_anonymous_one() {
+    let container = Container::new();
+    let dirs = |block: &str| container.node(&["GRACCHUS_IN_IMAGE=1", block]).1.log_dirs;
+    container.mount("var/lib/kafka/data/.keep", "");
+    assert_eq!(dirs(""), [container.path("var/lib/kafka/data")]);
+    container.mount("tmp/kafka-logs/.keep", "");
+    assert_eq!(dirs("KAFKA_LOG_DIRS="), [container.path("tmp/kafka-logs")]);
+    container.mount(
+        "mnt/shared/config/server.properties",
+        "\u{feff}\tlog.dirs=chosen\r\n",
+    );
+    assert_eq!(dirs(""), [PathBuf::from("chosen")]);
+}
+
+#[test]
+fn a_volume_or_a_file_that_cannot_be_read_is_not_ignored() {
+    let container = Container::new();
+    container.mount("var/lib/kafka/data/.keep", "");
+    container.mount("bitnami/kafka/data/.keep", "");
+    // A loop of links stops root too, unlike permissions.
+    symlink("data", container.path("data")).unwrap();
+    assert_eq!(
+        container.node(&[CONFLUENT]).1.log_dirs,
+        [container.path("var/lib/kafka/data")]
+    );
+    symlink(
+        "meta.properties",
+        container.path("bitnami/kafka/data/meta.properties"),
+    )
+    .unwrap();
+    container.assert_refused("server", &[CONFLUENT], "bitnami/kafka/data");
+
+    container.mount("mnt/shared/config/.keep", "");
+    symlink("gone", container.path("mnt/shared/config/server.properties")).unwrap();
+    container.assert_refused("server", &[APACHE], "mnt/shared/config/server.properties");
+}
+
+#[test]
+fn values_that_no_shell_has_expanded_are_named() {
+    for (block, words) in [
+        (
+            "CLUSTER_ID='a'",
+            "cluster id 'a': the quotes are part of the value",
+        ),
+        (
+            "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://${HOST}:7",
+            "is not expanded",
+        ),
+    ] {
+        let warnings = Container::new().node(&[block]).0.review().doubtful;
+        assert!(warnings.iter().any(|it| it.contains(words)), "{warnings:?}");
+    }
+    let block = "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:99999";
+    Container::new().assert_refused("server", &[block], "KAFKA_ADVERTISED_LISTENERS");
 }
 
 #[test]

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use model::config::{ConfigError, broker_key};
 use transport::jvm;
 
-use super::container::{CLUSTER_IDS, ROOT};
+use super::container::{CLUSTER_IDS, IN_IMAGE, ROOT};
 use super::listeners::invalid;
 use super::node::NodeConfig;
 use super::review::nearest_key;
@@ -96,7 +96,7 @@ impl Environment {
     pub(super) fn of(variables: impl IntoIterator<Item = (String, String)>) -> Environment {
         let concerns = |name: &str| {
             name.starts_with("KAFKA_")
-                || [ALLOW_PLAINTEXT, ROOT, CLUSTER_IDS[0]].contains(&name)
+                || [ALLOW_PLAINTEXT, ROOT, IN_IMAGE, CLUSTER_IDS[0]].contains(&name)
                 || jvm::OPTION_VARIABLES.contains(&name)
         };
         Environment(variables.into_iter().filter(|(name, _)| concerns(name)).collect())

@@ -1,4 +1,4 @@
-//! Warnings about settings that are read as Kafka reads them, but probably not as they were meant. None shows a value.
+//! Warnings about settings that are read as Kafka reads them, but probably not as they were meant. None shows a secret.
 
 use model::config::named_broker_key;
 
@@ -24,12 +24,20 @@ impl Given {
                 "the value is UTF-8, but is read as ISO 8859-1, as in Kafka; write other characters as \\uXXXX"
             } else if has_reference && !self.references.has(name) {
                 "the reference is not resolved because config.providers does not list its provider"
+            } else if name.ends_with("listeners") && value.contains("${") && !self.references.has(name) {
+                "`${...}` is not expanded, and is part of the value"
             } else {
                 return None;
             };
             Some(format!("{origin}: {name}: {what}"))
         };
-        self.properties().keys().filter_map(warning).collect()
+        let quoted_id = self.cluster_id().filter(|id| without_quotes(id) != *id);
+        let of_id = quoted_id.map(|id| format!("cluster id {id}: the quotes are part of the value"));
+        self.properties()
+            .keys()
+            .filter_map(warning)
+            .chain(of_id)
+            .collect()
     }
 
     /// Warnings about security variables that protect less than they seem to.

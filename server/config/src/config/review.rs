@@ -95,7 +95,10 @@ const COPIES: [(&str, &str); 3] = [
         "default.replication.factor",
         "topics cannot be created without an explicit replication factor",
     ),
-    ("min.insync.replicas", "writes with acks=all are rejected"),
+    (
+        "min.insync.replicas",
+        "writes with acks=all are acknowledged with a single replica",
+    ),
 ];
 
 impl Given {

@@ -15,7 +15,9 @@ impl Given {
     pub fn advertised_listeners_on(&self, host: &str) -> Option<String> {
         let moved = self.items("advertised.listeners").map(|listener| {
             let (name, port) = (listener.split_once("://")?.0, listener.rsplit_once(':')?.1);
-            Some(format!("{name}://{host}:{port}"))
+            // Such a port is then reported where it was written.
+            let is_out_of_range = port.parse::<u64>().is_ok_and(|port| port > u16::MAX.into());
+            (!is_out_of_range).then(|| format!("{name}://{host}:{port}"))
         });
         Some(moved.collect::<Option<Vec<_>>>()?.join(",")).filter(|it| !it.is_empty())
     }
@@ -23,7 +25,7 @@ impl Given {
     pub(super) fn default_listeners(&mut self) {
         let is_unconfigured =
             !self.container.is_bitnami && self.properties().keys().all(|key| broker_key(key).is_none());
-        if is_unconfigured && self.cluster_id().is_none() {
+        if is_unconfigured && self.cluster_id().is_none() && !self.is_in_image() {
             // Nothing suggests a container, so the network is not trusted.
             self.set_default("host.name", "localhost");
         }

@@ -7,6 +7,7 @@ mod sasl;
 mod tls;
 mod variables;
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use model::config::{ConfigError, broker_key};
@@ -21,6 +22,8 @@ use super::zookeeper;
 
 /// A directory that stands for `/` in the paths that the images fix.
 pub(super) const ROOT: &str = "GRACCHUS_CONTAINER_ROOT";
+/// Set by our image. Without it a node that is not configured takes itself to be on a developer's machine.
+pub(super) const IN_IMAGE: &str = "GRACCHUS_IN_IMAGE";
 pub(super) const CLUSTER_IDS: [&str; 3] = ["CLUSTER_ID", "KAFKA_CLUSTER_ID", "KAFKA_KRAFT_CLUSTER_ID"];
 
 /// The keys that Kafka's sample file sets to 1.
@@ -157,8 +160,8 @@ impl Given {
         } else {
             &[]
         };
-        let mut formatted = [&volumes, others].concat();
-        formatted.retain(|dir| dir.join("meta.properties").exists());
+        let candidates = || volumes.iter().chain(others);
+        let formatted = Vec::from_iter(candidates().filter(|dir| dir.join("meta.properties").exists()));
         if let [first, second, ..] = formatted.as_slice() {
             let (first, second) = (first.display(), second.display());
             self.container.errors.push(ConfigError::Missing {
@@ -166,15 +169,28 @@ impl Given {
                 expected: format!("both {first} and {second} are formatted; choose with KAFKA_LOG_DIRS"),
             });
         }
-        let mounted = volumes.iter().find(|dir| dir.parent().is_some_and(Path::exists));
-        let mounted = mounted.or_else(|| others.iter().find(|dir| is_new_volume(dir)));
-        let chosen = formatted.first().or(mounted).unwrap_or(&volumes[0]);
+        // Our image always has an anonymous volume, but Apache Kafka's default directories only if they are mounted.
+        let is_mounted_in_image = |dir: &&PathBuf| self.is_in_image() && dir.is_dir();
+        // The start must fail on such a directory. Outside the image the others may belong to another service.
+        let may_hold_data =
+            |dir: &&PathBuf| (self.is_in_image() || volumes.contains(dir)) && is_unreadable(dir);
+        let chosen = (formatted.first().copied())
+            .or_else(|| candidates().find(may_hold_data))
+            .or_else(|| others.iter().take(2).find(is_mounted_in_image))
+            .or_else(|| volumes.iter().find(|dir| dir.parent().is_some_and(Path::exists)))
+            .or_else(|| others.iter().find(|dir| is_new_volume(dir)))
+            .unwrap_or(&volumes[0]);
         self.set_default("log.dirs", chosen.display().to_string());
+    }
+
+    fn is_in_image(&self) -> bool {
+        self.environment.get(IN_IMAGE) == Some("1")
     }
 
     fn is_set_up_as_container(&self) -> bool {
         let mut settings = self.environment.settings();
-        self.cluster_id().is_some()
+        self.is_in_image()
+            || self.cluster_id().is_some()
             || self.container.is_bitnami
             || self.mounted_file().is_some()
             || settings.any(|(_, key, _)| broker_key(&key).is_some())
@@ -262,8 +278,14 @@ fn is_new_volume(dir: &Path) -> bool {
         .is_ok_and(|entries| entries.flatten().all(|it| it.file_name() == "lost+found"))
 }
 
-/// A file in a directory that may not be entered counts, so that reading it fails and its settings are not passed over.
+fn is_unreadable(dir: &Path) -> bool {
+    let found = dir.join("meta.properties").try_exists();
+    found.is_err_and(|error| error.kind() != ErrorKind::NotADirectory)
+}
+
+/// A dangling link counts, and so does a file in a directory that may not be entered: reading it must fail, or its settings
+/// would be ignored.
 fn is_present(path: &Path) -> bool {
-    path.try_exists()
-        .unwrap_or_else(|_| path.parent().is_some_and(Path::is_dir))
+    let exists = path.try_exists();
+    path.is_symlink() || exists.unwrap_or_else(|_| path.parent().is_some_and(Path::is_dir))
 }
