@@ -24,10 +24,19 @@ EVERYTHING = {
 }
 BALANCED = {"external": {"enabled": True, "insecure": True, "host": "k{id}.example.com", "annotations": {"a": "k{id}"}}}
 SMALLEST = {"replicas": 1, "controllers": 1, "podSecurityContext": None}
+EXTRAS = {
+    "fullnameOverride": "kafka",
+    "podLabels": {"team": "data"},
+    "serviceAccountName": "account",
+    "priorityClassName": "high",
+    "extraEnv": [{"name": "A", "value": "b"}],
+    "extraVolumes": [{"name": "logs", "emptyDir": {}}],
+    "extraVolumeMounts": [{"name": "logs", "mountPath": "/var/log/gracchus"}],
+}
 USERS = {"node": "n0de/+=", "admin": 'a "b" $c,d]\n', "reader": "r", "connect": "c0nnect"}
 
 
-@pytest.mark.parametrize("values", [{}, EVERYTHING, BALANCED, SMALLEST])
+@pytest.mark.parametrize("values", [{}, EVERYTHING, BALANCED, SMALLEST, EXTRAS])
 def test_it_passes_lint_and_strict_validation(values):
     lint = helm("lint", "--strict", values=values)
     assert lint.returncode == 0, lint.stdout
@@ -42,16 +51,37 @@ def test_it_passes_lint_and_strict_validation(values):
     [
         ({"replica": 5}, "'replica' not allowed"),
         ({"controllers": 2}, "controllers"),
-        ({"replicas": 1}, "controllers (3) exceeds replicas (1)"),
+        ({"replicas": 2}, "controllers (3) exceeds replicas (2); set controllers=1"),
         ({"sasl": {"secretName": "users"}}, "requires tls.secretName"),
         ({"external": {"enabled": True}}, "anyone"),
         ({"external": {"enabled": True, "insecure": True}}, "external.host"),
         ({"config": {"log.dirs": "/tmp"}}, "may not set log.dirs"),
+        ({**EVERYTHING, "config": {"super.users": "User:me"}}, "sasl.superUsers"),
+        ({"config": {"log.retention.bytes": 2**63 - 1}}, "put it in quotes"),
+        ({"clusterDomain": None}, "clusterDomain"),
+        ({"storage": {"size": "100GB"}}, "storage/size"),
+        ({"fullnameOverride": "1kafka"}, "cannot name a Service"),
+        ({**EVERYTHING, "external": {"enabled": True, "type": "NodePort", "firstNodePort": 65534}}, "firstNodePort"),
     ],
 )
 def test_wrong_values_are_named(values, words):
     done = helm("template", values=values)
     assert done.returncode != 0 and words in done.stderr, done.stderr
+
+
+def test_extra_values_reach_the_pods():
+    template = render(EXTRAS)["StatefulSet", "kafka"]["spec"]["template"]
+    pod, [container] = template["spec"], template["spec"]["containers"]
+    assert template["metadata"]["labels"]["team"] == "data"
+    assert (pod["serviceAccountName"], pod["priorityClassName"]) == ("account", "high")
+    added = [container["env"][-1:], pod["volumes"][-1:], container["volumeMounts"][-1:]]
+    assert added == [EXTRAS[key] for key in ("extraEnv", "extraVolumes", "extraVolumeMounts")]
+
+
+def test_values_of_config_stay_text():
+    config = {"a": " b\\c\r\nd=e", "big": 2**53 - 1, "negative": -1}
+    lines = render({"config": config})["ConfigMap", NAME]["data"]["server.properties"].splitlines()
+    assert lines[-3:] == [r"a=\ b\\c\r\nd=e", f"big={2**53 - 1}", "negative=-1"]
 
 
 def test_only_a_changed_configuration_restarts_the_pods():
@@ -128,9 +158,13 @@ def test_a_secured_cluster_serves_its_users_through_a_rolling_restart(image, net
     inside, outside, admin = f"{NAME}.{DOMAIN}:9092", f"{DOCKER_HOST}:30092", login(network, "admin", USERS["admin"])
     assert_serves(inside, *admin, runner=network.run)
     assert [it["rack"] for it in ask(kubelet, "broker", "list")["brokers"]] == ["zone-0", "zone-1", "zone-2"]
+    [scraped] = kubelet.objects["ServiceMonitor", NAME]["spec"]["endpoints"]
+    assert scraped["path"] == "/metrics" and kubelet.get(0, {"httpGet": scraped})
 
+    pre_stop = kubelet.container()["lifecycle"]["preStop"]
+    assert pre_stop["httpGet"]["path"].startswith("/can-restart?wait=600&")
     for ordinal in (2, 1, 0):
-        assert kubelet.get(ordinal, kubelet.container()["lifecycle"]["preStop"])
+        assert kubelet.get(ordinal, pre_stop)
         assert kubelet.nodes[ordinal].stop() == 0
         # Unlike a Service, the stand-in's bootstrap name also leads to stopped pods.
         running = f"{NAME}-{(ordinal + 1) % 3}.{NAME}-nodes.{DOMAIN}:9092"

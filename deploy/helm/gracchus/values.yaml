@@ -1,19 +1,22 @@
 image:
   # Where you have pushed the image. The minimal one does not work, because the chart's scripts need a shell.
   repository: gracchus
-  # The default is the chart's version.
+  # The default is the chart's version. A digest may follow, as in 0.1.0@sha256:...
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
+# The name of the StatefulSet and the bootstrap Service. The default is RELEASE-gracchus.
+fullnameOverride: ""
 
 # A node's id is its pod's ordinal. Every node is a broker, and the first `controllers` nodes are controllers too.
 replicas: 3
+# 1, 3, 5 or 7, and at most `replicas`.
 controllers: 3
 # The default is derived from the namespace and the release name. It cannot change while there is data.
 clusterId: ""
 clusterDomain: cluster.local
 
-# Keys of server.properties. They override the chart's own.
+# Keys of server.properties. They override the chart's own. On the command line: --set 'config.num\.partitions=3'
 config: {}
 
 # Kubernetes does not let these change after the installation.
@@ -69,6 +72,13 @@ restartWaitSeconds: 600
 resources:
   requests: { cpu: 500m, memory: 512Mi }
 podAnnotations: {}
+podLabels: {}
+# Added to the nodes' pods, for example for a JAAS file or the variables of a configuration provider.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+serviceAccountName: ""
+priorityClassName: ""
 # Set this to null on OpenShift, which assigns them.
 podSecurityContext: { runAsUser: 1000, runAsGroup: 1000, fsGroup: 1000 }
 nodeSelector: {}

@@ -1,6 +1,7 @@
 {{/* Short enough for the suffixes of pods, Services and revision labels. */}}
 {{- define "gracchus.name" -}}
-{{- ternary .Release.Name (printf "%s-gracchus" .Release.Name) (contains "gracchus" .Release.Name) | trunc 45 | trimSuffix "-" -}}
+{{- $derived := ternary .Release.Name (printf "%s-gracchus" .Release.Name) (contains "gracchus" .Release.Name) -}}
+{{- .Values.fullnameOverride | default $derived | trunc 45 | trimSuffix "-" -}}
 {{- end -}}
 
 {{- define "gracchus.domain" -}}
@@ -45,7 +46,11 @@ app.kubernetes.io/managed-by: {{ (first .).Release.Service }}
 {{/* A map as a properties file. Helm reads every number as a float, which toJson prints without an exponent. */}}
 {{- define "gracchus.properties" -}}
 {{- range $key, $value := . -}}
-{{ $key }}={{ ternary (toString $value) (toJson $value) (kindIs "string" $value) | replace "\\" "\\\\" | replace "\n" "\\n" }}
+{{- if and (kindIs "float64" $value) (ge (maxf $value (mulf $value -1)) 9007199254740992.0) -}}
+{{- fail (printf "Helm rounds numbers as large as that of %s; put it in quotes" $key) -}}
+{{- end -}}
+{{- $text := ternary (toString $value) (toJson $value) (kindIs "string" $value) -}}
+{{ $key }}={{ if regexMatch "^[ \t]" $text }}\{{ end }}{{ $text | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" }}
 {{ end -}}
 {{- end -}}
 
@@ -56,6 +61,11 @@ enableServiceLinks: false
 securityContext:
   {{- $defaults := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch" "seccompProfile" (dict "type" "RuntimeDefault") }}
   {{- mergeOverwrite $defaults (.Values.podSecurityContext | default dict) | toYaml | nindent 2 }}
+{{- range $key := list "serviceAccountName" "priorityClassName" }}
+{{- with get $.Values $key }}
+{{ $key }}: {{ quote . }}
+{{- end }}
+{{- end }}
 imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 nodeSelector: {{ toJson .Values.nodeSelector }}
 tolerations: {{ toJson .Values.tolerations }}

@@ -18,7 +18,7 @@ spec:
     matchLabels: {{- $selector | nindent 6 }}
   template:
     metadata:
-      labels: {{- $selector | nindent 8 }}
+      labels: {{- merge (fromYaml $selector) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations:
         checksum/config: {{ print (include "gracchus.serverProperties" .) (.Files.Get "scripts/start.sh") | sha256sum }}
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -75,6 +75,7 @@ spec:
             {{- end }}
             {{- end }}
             {{- end }}
+            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - { name: internal, containerPort: 9091 }
             - { name: client, containerPort: 9092 }
@@ -103,8 +104,10 @@ spec:
             {{- range until (int .Values.storage.logDirs) }}
             - { name: data-{{ . }}, mountPath: /var/lib/gracchus/{{ . }} }
             {{- end }}
+            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         {{- include "gracchus.volumes" . | nindent 8 }}
+        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
   volumeClaimTemplates:
     {{- range until (int .Values.storage.logDirs) }}
     - metadata: { name: data-{{ . }} }
