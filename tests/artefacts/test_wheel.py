@@ -27,6 +27,8 @@ def test_each_test_has_its_own_broker(kafka_broker, value):
     assert "with 3 partitions" in kcat(kafka_broker, "-L", "-t", "t")
     direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
     assert json.load(direct.open(kafka_broker.schema_registry_url + "/subjects")) == []
+    schema, headers = json.dumps({"schema": '"string"'}).encode(), {"Content-Type": "application/json"}
+    direct.open(urllib.request.Request(kafka_broker.schema_registry_url + "/subjects/s/versions", schema, headers))
 
 def test_a_seed_is_there_at_once(tmp_path):
     (tmp_path / "a seed").write_text('{"topic": "t", "value": "seeded"}')
@@ -36,6 +38,8 @@ def test_a_seed_is_there_at_once(tmp_path):
 def test_a_wrong_value_is_named():
     with pytest.raises(gracchus_server.StartError, match="num.partitions"):
         gracchus_server.Broker({"num.partitions": "many"})
+    with pytest.warns(UserWarning, match="num.partition "):
+        gracchus_server.Broker({"num.partition": 3, "log.cleanup.policy": ["compact", "delete"]}).close()
 
 def test_start_times():
     for _ in range(5):

@@ -9,11 +9,13 @@ import shutil
 import subprocess
 import tempfile
 import time
+import warnings
 import weakref
 from collections.abc import Mapping
 from pathlib import Path
 
 _READY = re.compile(r"^serving (\S+?);.*\n(?:.*\n)*?console, .*: (http://\S+)\n", re.MULTILINE)
+_UNKNOWN_KEY = re.compile(r"unknown key .*")
 _POLL_SECONDS = 0.005
 
 
@@ -63,6 +65,8 @@ class Broker:
         self._stop = weakref.finalize(self, _stop, process, directory, os.getpid())
         try:
             self.bootstrap_servers, self.schema_registry_url = self._await_addresses(process, timeout)
+            for message in _UNKNOWN_KEY.findall(self.log()):
+                warnings.warn(message, stacklevel=2)
         except BaseException:
             self.close()
             raise
@@ -93,6 +97,8 @@ class Broker:
 
 
 def _text(value: object) -> str:
+    if isinstance(value, (list, tuple, set)):
+        return ",".join(map(_text, value))
     return str(value).lower() if isinstance(value, bool) else str(value)
 
 
