@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 from support import ARCHS, HOST, PLATFORMS, TIMEOUT, artefact, assert_serves, attempt, consume, node, produce, run, version, wait_until
 
+AUDIT_LOG = "/var/log/gracchus/audit.jsonl"
 CONFIG = "/etc/gracchus/server.properties"
 BOOTSTRAP = "localhost:9092"
 
@@ -90,13 +91,15 @@ def test_a_package_is_installed_upgraded_and_removed_and_keeps_the_data(commands
     system.run(*install)
     assert (system.unit("ActiveState"), system.unit("UnitFileState")) == ("inactive", "disabled")
     assert system.attempt("runuser", "-u", "nobody", "cat", CONFIG).returncode != 0
-    system.run("sh", "-c", f"echo num.partitions=3 >> {CONFIG}")
+    system.run("sh", "-c", f"echo num.partitions=3 >> {CONFIG}; echo audit.log.file={AUDIT_LOG} >> {CONFIG}")
     cluster_id = system.run("gracchus", "storage", "random-uuid").strip()
     system.run("runuser", "-u", "gracchus", "--", "gracchus", "storage", "format", "-t", cluster_id, "-c", CONFIG)
 
     # It returns when the node has reported readiness.
     system.run("systemctl", "enable", "--now", "gracchus")
-    assert "Kafka Server started" in wait_until(lambda: system.run("journalctl", "-qu", "gracchus", "-g", "Server started"))
+    assert system.unit("Type") == "notify"
+    wait_until(lambda: "Kafka Server started" in system.run("journalctl", "-qu", "gracchus"))
+    assert Path(system.root, AUDIT_LOG.lstrip("/")).exists()
     produce(BOOTSTRAP, "before", runner=system.run)
     topics = system.run("/usr/lib/gracchus/bin/kafka-topics.sh", "--bootstrap-server", BOOTSTRAP, "--list")
     assert "greetings" in topics.split()
