@@ -48,6 +48,7 @@ def test_an_application_is_built_from_the_crates(tmp_path):
     manifest += ['tokio = { version = "1", features = ["macros", "rt"] }', "[patch.crates-io]"]
     for crate in tmp_path.glob("*.crate"):
         run("tar", "-xf", crate, cwd=tmp_path)
+        assert "Apache License" in (tmp_path / crate.stem / "LICENSE").read_text()
         manifest.append(f'{crate.stem.removesuffix("-" + version())} = {{ path = "../{crate.stem}" }}')
     application = tmp_path / "application"
     (application / "src").mkdir(parents=True)
@@ -59,6 +60,7 @@ def test_an_application_is_built_from_the_crates(tmp_path):
 def test_the_python_client_is_built_from_its_source_package(tmp_path):
     package = artefact(f"gracchus-{version()}.tar.gz")
     run("twine", "check", "--strict", package)
+    assert f"gracchus-{version()}/LICENSE" in run("tar", "-tf", package).split()
     run(sys.executable, "-m", "venv", tmp_path / "venv")
     unoptimized = "--config-settings=build-args=--profile=dev"
     run(tmp_path / "venv/bin/pip", "install", unoptimized, package, env=BUILD_ENV, timeout=BUILD_TIMEOUT)
