@@ -52,7 +52,8 @@ pub(super) fn build(release: &Release, arch: Arch) -> Result<()> {
     dist::is_static(&path(arch))
 }
 
-/// Builds the commit again, from a fresh clone in another directory, and returns whether the binary is identical.
+/// Builds the commit again, from a fresh clone in another directory, and returns whether the binary is identical. It stays beside
+/// the first, to be compared.
 pub(super) fn is_reproduced(release: &Release, arch: Arch) -> Result<bool> {
     let first = fs::read(path(arch)).context("run `cargo xtask release` first")?;
     let clone = tempfile::tempdir()?;
@@ -64,7 +65,9 @@ pub(super) fn is_reproduced(release: &Release, arch: Arch) -> Result<bool> {
     run(compile(release, arch)?
         .current_dir(&clone)
         .env("CARGO_TARGET_DIR", &target))?;
-    Ok(fs::read(path_in(&target, arch))? == first)
+    let second = path(arch).with_extension("second");
+    install(&path_in(&target, arch), &second)?;
+    Ok(fs::read(second)? == first)
 }
 
 /// The names of Kafka's scripts that the binary responds to, without `.sh`.

@@ -168,6 +168,10 @@ impl Release {
     }
 
     fn reproduce(&self, arch: Arch) -> Result<()> {
+        ensure!(
+            !self.commit.ends_with('+'),
+            "the second build is of the last commit; commit your changes, and build the release again"
+        );
         let ledger = Ledger::open("release")?;
         let is_same = binary::is_reproduced(self, arch)?;
         let result = if is_same {
