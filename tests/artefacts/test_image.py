@@ -85,9 +85,10 @@ def test_a_volume_of_another_user_stops_the_start(image, network, tmp_path):
 def test_the_documented_variables_publish_the_console_and_the_registry(image, network):
     listeners = {f"KAFKA_{it}_LISTENER": "http://0.0.0.0:8080" for it in ("CONSOLE", "SCHEMA_REGISTRY")}
     network.publish(8080, "kafka", 8080)
-    network.start(image, env={**listeners, "KAFKA_WEB_INSECURE": "true", "KAFKA_WEB_HOSTS": "kafka"}).wait_for("registry")
+    env = {**listeners, "KAFKA_WEB_INSECURE": "true", "KAFKA_WEB_HOSTS": "kafka"}
+    network.start(image, env=env).wait_for("schema registry: ")
     get = ["curl", "--noproxy", "*", "--fail"]
-    assert "<html" in network.run(*get, "http://localhost:8080/")
+    assert "<html" in network.run(*get, "--header", "Accept: text/html", "http://localhost:8080/")
     assert network.run(*get, "http://kafka:8080/subjects") == "[]"
 
 
