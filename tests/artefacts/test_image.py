@@ -87,7 +87,7 @@ def test_the_documented_variables_publish_the_console_and_the_registry(image, ne
     network.publish(8080, "kafka", 8080)
     env = {**listeners, "KAFKA_WEB_INSECURE": "true", "KAFKA_WEB_HOSTS": "kafka"}
     network.start(image, env=env).wait_for("schema registry: ")
-    get = ["curl", "--noproxy", "*", "--fail"]
+    get = ["curl", "--noproxy", "*", "--fail", "--location"]
     assert "<html" in network.run(*get, "--header", "Accept: text/html", "http://localhost:8080/")
     assert network.run(*get, "http://kafka:8080/subjects") == "[]"
 
