@@ -19,6 +19,7 @@ use model::{BrokerId, ErrorCode, TopicNameError, validate_topic_name};
 use wire::internal::metadata_log::ConfigRecord;
 
 use crate::min_insync_replicas::MinInsyncError;
+use crate::tiers::{ENABLE, is_report_of_broker};
 use crate::{Context, Decision, Mode};
 
 /// So many settings one request may make, as in Apache Kafka.
@@ -186,13 +187,15 @@ pub fn alter_configs(
         *named.entry((change.kind, &change.name)).or_default() += 1;
     }
     let mut settings = Vec::new();
-    let mut held = BTreeMap::new();
+    let (mut held, mut tiers) = (BTreeMap::new(), Vec::new());
     let mut alter = |change: &AlterConfigs| {
         if named.get(&(change.kind, &*change.name)) != Some(&1) {
             return Err(AlterConfigsError::Twice);
         }
         let records = context.altered(change)?;
+        let tier = context.altered_tier(change, &records)?;
         context.take_room(change, &records, &mut held)?;
+        tiers.extend(tier);
         settings.extend(records);
         Ok(())
     };
@@ -207,6 +210,7 @@ pub fn alter_configs(
         Mode::ValidateOnly => Ok(Vec::new()),
         Mode::Commit => context
             .with_what_follows(settings)
+            .map(|records| [tiers, records].concat())
             .map_err(AlterConfigsError::from),
     };
     match records {
@@ -255,6 +259,29 @@ impl Context<'_> {
             records.push(record);
         }
         Ok(records)
+    }
+
+    /// What new settings of a topic do to its remote data.
+    fn altered_tier(
+        &self,
+        change: &AlterConfigs,
+        records: &[ConfigRecord],
+    ) -> Result<Vec<MetadataRecord>, AlterConfigsError> {
+        if change.kind != ConfigKind::TOPIC || records.is_empty() {
+            return Ok(Vec::new());
+        }
+        let changed = |name: &str| records.iter().find(|it| *it.name == *name);
+        let setting = |name: &str| match changed(name) {
+            Some(record) => record.value.as_deref().map(str::to_owned),
+            None => self
+                .image
+                .configs
+                .topic(&change.name)
+                .get(name)
+                .map(|it| it.to_string()),
+        };
+        self.tier_of_altered_topic(&change.name, &setting, changed(ENABLE).is_some())
+            .map_err(AlterConfigsError::Config)
     }
 
     /// Counts what records add to `held`, the bytes of each kind of resource. What adds nothing always has room.
@@ -397,6 +424,16 @@ impl Context<'_> {
                 };
                 let applied: Vec<(&str, String)> = known.map(applied).collect();
                 validate_group_configs(applied.iter().map(|(name, text)| (*name, &**text)), &limit)?;
+            }
+            ConfigKind::TIER | ConfigKind::PURGE => {
+                let is_report = |(name, value): &(&str, Option<String>)| {
+                    is_report_of_broker(change.kind, &change.name, name, value.as_deref())
+                };
+                if !changed.iter().all(is_report) {
+                    return Err(AlterConfigsError::Request(
+                        "Only the controller sets this resource.".to_owned(),
+                    ));
+                }
             }
             _ => validate_client_metrics(set())?,
         }
@@ -548,6 +585,7 @@ impl AlterConfigs {
             ConfigKind::GROUP if name.is_empty() => "Default group resources are not allowed.",
             ConfigKind::CLIENT_METRICS if name.is_empty() => "Subscription name can't be empty",
             ConfigKind::BROKER | ConfigKind::GROUP | ConfigKind::CLIENT_METRICS => return Ok(()),
+            ConfigKind::TIER | ConfigKind::PURGE => return Ok(()),
             ConfigKind(kind) => {
                 let text = format!("Unknown resource type {kind}");
                 return Err(AlterConfigsError::Request(text));

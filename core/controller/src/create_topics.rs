@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use metadata::MetadataRecord;
 use metadata::image::{ConfigKind, Partition};
-use model::config::{topic_key, validate_topic_configs};
+use model::config::{RESTORE_FROM, TierSource, topic_key, validate_topic_configs};
 use model::{BrokerId, CLUSTER_METADATA, Uuid, metric_name, validate_topic_name};
 use wire::internal::metadata_log::TopicRecord;
 
@@ -68,6 +68,7 @@ pub fn create_topics(
         records: Vec::new(),
         accepted: BTreeMap::new(),
         partitions: 0,
+        has_restore: false,
     };
     let mut seen = BTreeMap::<&str, usize>::new();
     for topic in topics {
@@ -118,6 +119,8 @@ struct Request<'a, 'e> {
     /// By what metrics would call them.
     accepted: BTreeMap<String, Arc<str>>,
     partitions: usize,
+    /// Two restores could name one location.
+    has_restore: bool,
 }
 
 impl Request<'_, '_> {
@@ -128,7 +131,7 @@ impl Request<'_, '_> {
         self.context
             .check_all_brokers_know(names)
             .map_err(TopicError::Config)?;
-        let partitions = if topic.assignments.is_empty() {
+        let mut partitions = if topic.assignments.is_empty() {
             self.automatic(topic)?
         } else {
             self.manual(topic)?
@@ -138,6 +141,18 @@ impl Request<'_, '_> {
 
         let id = random_uuid(self.entropy);
         let name = topic.name.as_ref();
+        let setting = |key: &str| {
+            let (_, value) = topic.configs.iter().rfind(|(name, _)| **name == *key)?;
+            value.as_deref().map(str::to_owned)
+        };
+        let tier = self
+            .context
+            .tier_of_new_topic((name, id), &setting, &mut partitions);
+        let tier = tier.map_err(TopicError::Config)?;
+        if setting(RESTORE_FROM).is_some() && std::mem::replace(&mut self.has_restore, true) {
+            return Err(TopicError::Request("A request can restore only one topic."));
+        }
+        self.records.extend(tier);
         self.records.push(
             TopicRecord {
                 name: name.into(),
@@ -145,7 +160,7 @@ impl Request<'_, '_> {
             }
             .into(),
         );
-        for (key, value) in &topic.configs {
+        for (key, value) in stored_configs(topic) {
             let value = value.as_deref().map(|text| canonical(key, text));
             self.records
                 .push(ConfigKind::TOPIC.record(name, key, value.as_deref()).into());
@@ -230,6 +245,14 @@ impl Request<'_, '_> {
     }
 }
 
+/// The settings without those that only say where the topic comes from.
+fn stored_configs(topic: &CreateTopic) -> impl Iterator<Item = &(Arc<str>, Option<Arc<str>>)> {
+    topic
+        .configs
+        .iter()
+        .filter(|(name, _)| !TierSource::NAMES.contains(&&**name))
+}
+
 fn check_configs(topic: &CreateTopic) -> Result<(), TopicError> {
     let nulls: Vec<&str> = topic
         .configs
@@ -241,10 +264,7 @@ fn check_configs(topic: &CreateTopic) -> Result<(), TopicError> {
         let text = format!("Null value not supported for topic configs: {}", nulls.join(","));
         return Err(TopicError::Config(text));
     }
-    let settings = topic
-        .configs
-        .iter()
-        .map(|(name, value)| (&**name, value.as_deref()));
+    let settings = stored_configs(topic).map(|(name, value)| (&**name, value.as_deref()));
     validate_topic_configs(settings).map_err(|error| TopicError::Config(error.told()))
 }
 

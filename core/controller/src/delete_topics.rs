@@ -70,6 +70,7 @@ pub fn delete_topics(context: &Context<'_>, topics: &[TopicReference]) -> Decisi
             },
         }
         if answer.result.is_ok() {
+            decision.records.extend(context.tier_of_deleted_topic(answer.id));
             decision
                 .records
                 .push(RemoveTopicRecord { topic_id: answer.id }.into());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use metadata::image::{FORMAT, Format, METADATA_VERSION, METADATA_VERSION_UNSTABLE, RECOVERED};
+use metadata::image::{FORMAT, Format, METADATA_VERSION, METADATA_VERSION_UNSTABLE, RECOVERED, TIERED};
 use metadata::image::{SupportedFeatures, known_features};
 
 use crate::Context;
@@ -40,6 +40,9 @@ impl Context<'_> {
         }
         if &*update.feature == RECOVERED {
             return Some("This feature records quorum recoveries and cannot be changed.".to_owned());
+        }
+        if &*update.feature == TIERED {
+            return Some("This feature records the use of tiered storage and cannot be changed.".to_owned());
         }
         let is_lost =
             |format: &Format| format.level() > update.level && self.image.features.has_written(*format);

@@ -32,6 +32,7 @@ mod registration;
 mod restart;
 mod scram_credentials;
 mod sessions;
+mod tiers;
 mod unregister_controller;
 mod update_features;
 

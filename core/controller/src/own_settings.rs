@@ -7,12 +7,14 @@
 use crate::Context;
 
 /// The settings of topics that Apache Kafka does not know.
-pub const OWN_TOPIC_SETTINGS: [&str; 5] = [
+pub const OWN_TOPIC_SETTINGS: [&str; 7] = [
     "compressed.batch.check",
     "confluent.key.schema.validation",
     "confluent.value.schema.validation",
     "durability",
     "mirror.source",
+    "remote.unclean.recovery.wait",
+    "remote.upload.interval.ms",
 ];
 
 impl Context<'_> {

@@ -189,7 +189,7 @@ impl Context<'_> {
     }
 
     /// Which node cannot work with a level: this one, a broker, or another controller.
-    fn unsupported_by(&self, update: &FeatureUpdate) -> Option<String> {
+    pub(crate) fn unsupported_by(&self, update: &FeatureUpdate) -> Option<String> {
         let level = update.level;
         let lacks = |node: String, range: Option<&LevelRange>| match range {
             Some(range) if (range.min..=range.max).contains(&level) => None,

@@ -84,7 +84,7 @@ impl FutureLog {
         let compacted_upto = source.compacted_upto(name).unwrap_or(Offset::ZERO);
         let now = replica.with(|replica, _| Arrival {
             recovery_point: replica.log().flushed_offset(),
-            log_start_offset: replica.log().log_start_offset(),
+            log_start_offset: replica.log().earliest_offset(),
             high_watermark: replica.high_watermark_to_note(),
             compacted_upto,
         });

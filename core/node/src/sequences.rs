@@ -76,7 +76,7 @@ impl Refusal {
                 false if explains_gap(*expected) => Refusal::BehindRefused,
                 false => Refusal::Final,
             },
-            AppendRefused::Log(_) => Refusal::Final,
+            AppendRefused::ReadReplica | AppendRefused::Log(_) => Refusal::Final,
         }
     }
 }

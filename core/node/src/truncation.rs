@@ -4,15 +4,17 @@
 use model::Offset;
 use planted::Plant;
 use replication::{CutLoss, CutRefused, Following, Replica, Woken};
-use storage::{Journal, LogDir};
+use storage::{Journal, LogDir, RemoteState};
 
 /// What a follower removes from its log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Truncation {
+pub enum Truncation<'a> {
     /// Everything from this offset on.
     To(Offset),
     /// Everything. The log starts again at this offset.
     RestartAt(Offset),
+    /// Everything local. The log continues behind the remote records of this tier generation.
+    Resume(i64, &'a RemoteState),
 }
 
 /// The result of [`truncate`].
@@ -48,13 +50,19 @@ pub fn truncate(
     dir: &LogDir,
     journal: Option<&mut Journal>,
     asked: (Following, Offset),
-    truncation: Truncation,
+    truncation: Truncation<'_>,
     now_ms: i64,
 ) -> Result<Truncated, CutRefused> {
     let announced = replica.with(|replica, _| match truncation {
         _ if !replica.is_as_asked(asked) => Err(CutRefused::Overtaken),
         Truncation::To(offset) => replica.announce_cut(offset),
         Truncation::RestartAt(offset) => replica.announce_cut(replica.log().log_start_offset().min(offset)),
+        Truncation::Resume(generation, _) if !replica.has_tier_generation(generation) => {
+            Err(CutRefused::OtherTier)
+        }
+        Truncation::Resume(_, state) => {
+            replica.announce_cut(replica.log().log_start_offset().min(state.offset))
+        }
     });
     let announced = announced.ok_or(CutRefused::Offline)??;
     let journal = journal.filter(|_| !Plant::KeepInJournal.is_planted());
@@ -65,6 +73,7 @@ pub fn truncate(
         _ if !replica.is_as_asked(asked) => Err(CutRefused::Overtaken),
         Truncation::To(_) => replica.truncate(ticket, now_ms, woken),
         Truncation::RestartAt(offset) => replica.restart_at(ticket, offset, now_ms, woken).map(|()| None),
+        Truncation::Resume(_, state) => replica.resume_at(ticket, state, now_ms, woken).map(|()| None),
     });
     done.ok_or(CutRefused::Offline)?.map(Truncated::Done)
 }

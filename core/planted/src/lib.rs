@@ -112,6 +112,24 @@ plants! {
     JoinBelowMinimum = "join-below-minimum",
     /// A sync of the whole file system misses the appends that wait in memory.
     SyncMissesDeferred = "sync-misses-deferred",
+    /// The leader uploads segments that are not committed (T1).
+    TierUploadsUncommitted = "tier-uploads-uncommitted",
+    /// Local retention deletes segments that the manifest does not cover (T2).
+    TierDeletesEarly = "tier-deletes-early",
+    /// The manifest is written without a condition (T3).
+    TierOverwrites = "tier-overwrites",
+    /// A leader takes the manifest back from a later one (T4).
+    TierIgnoresWriter = "tier-ignores-writer",
+    /// A swap without a response counts as not applied (T5).
+    TierTrustsFailure = "tier-trusts-failure",
+    /// An uncleanly elected leader serves without adopting the manifest (T6).
+    TierServesUnfenced = "tier-serves-unfenced",
+    /// The sweep deletes the unnamed objects of later leaders (T7).
+    TierSweepsLaterWriters = "tier-sweeps-later-writers",
+    /// A replica that starts from the bucket has no producer state.
+    TierForgetsProducers = "tier-forgets-producers",
+    /// After a restart, a tiered log starts at its first local segment (KAFKA-16146).
+    TierStartsLocally = "tier-starts-locally",
 }
 
 /// The planted bug, if there is one.

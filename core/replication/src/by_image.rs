@@ -3,6 +3,7 @@
 use metadata::Image;
 use metadata::image::{ConfigKind, LeaderRecovery, Partition};
 use model::BrokerId;
+use planted::Plant;
 
 use super::replica::{Following, Leadership, Member, Replica};
 use super::waits::Woken;
@@ -37,7 +38,10 @@ impl RoleByImage {
             None => RoleByImage::Waits,
             Some(leader) if leader == broker => {
                 let minimum = min_in_sync(image, topic).unwrap_or(own_minimum);
-                RoleByImage::Leads(leadership(image, partition, broker, minimum))
+                RoleByImage::Leads(Leadership {
+                    awaits_manifest: awaits_manifest(image, topic, partition),
+                    ..leadership(image, partition, broker, minimum)
+                })
             }
             Some(leader) => {
                 let following = Following {
@@ -85,7 +89,19 @@ fn leadership(image: &Image, partition: &Partition, leader: BrokerId, min_in_syn
         // As the controller reckons: what a reassignment adds does not raise it, or writes would stop until that is copied.
         min_in_sync: min_in_sync.min(partition.replication_factor().max(1)),
         is_recovering: partition.leader_recovery == LeaderRecovery::Recovering,
+        awaits_manifest: false,
     }
+}
+
+/// A cleanly elected leader has all that the bucket has. A read replica's may be behind what consumers have read.
+fn awaits_manifest(image: &Image, topic: &str, partition: &Partition) -> bool {
+    let Some(tier) = image.tier(topic) else {
+        return false;
+    };
+    let setting = image.configs.topic(topic).get("remote.unclean.recovery.wait");
+    let waits = setting.is_none_or(|it| !it.trim().eq_ignore_ascii_case("false"))
+        && !Plant::TierServesUnfenced.is_planted();
+    tier.is_read_replica || waits && partition.leader_recovery == LeaderRecovery::Recovering
 }
 
 /// `min.insync.replicas` as the metadata log has it, for the topic or for all brokers. Where replicas can be eligible it

@@ -1,9 +1,11 @@
 //! Why a replica refuses: one enum per operation, each with the code a client is told.
 
-use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset};
-use storage::{AppendError, ReadError};
+use std::sync::Arc;
 
-use super::replica::Breach;
+use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset};
+use storage::{AppendError, ReadError, RemoteState};
+
+use super::replica::{Breach, TierLookup, TierRead};
 
 /// Why a replica does not act as the leader that the request takes it for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -61,6 +63,9 @@ pub enum AppendRefused {
         /// Those needed.
         needed: usize,
     },
+    /// The topic only serves what another one uploads.
+    #[error("the topic is a read replica and accepts no writes")]
+    ReadReplica,
     /// The log refused.
     #[error(transparent)]
     Log(#[from] AppendError),
@@ -72,6 +77,7 @@ impl AppendRefused {
         match self {
             AppendRefused::Leader(refusal) => refusal.code(),
             AppendRefused::NotEnoughReplicas { .. } => ErrorCode::NotEnoughReplicas,
+            AppendRefused::ReadReplica => ErrorCode::PolicyViolation,
             AppendRefused::Log(error) => error.code(),
         }
     }
@@ -86,6 +92,9 @@ pub enum DeletionRefused {
     /// The topic keeps the newest record of each key, whatever its age.
     #[error("cannot delete records from a topic whose cleanup.policy does not include `delete`")]
     Policy,
+    /// Another topic owns the records.
+    #[error("cannot delete records from a read replica")]
+    ReadReplica,
     /// Below zero, or above what is committed.
     #[error("offset {offset} is out of range: the high watermark is {high_watermark}")]
     OutOfRange {
@@ -101,7 +110,7 @@ impl DeletionRefused {
     pub fn code(self) -> ErrorCode {
         match self {
             DeletionRefused::Leader(refusal) => refusal.code(),
-            DeletionRefused::Policy => ErrorCode::PolicyViolation,
+            DeletionRefused::Policy | DeletionRefused::ReadReplica => ErrorCode::PolicyViolation,
             DeletionRefused::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
         }
     }
@@ -116,6 +125,9 @@ pub enum CutRefused {
     /// It follows somebody else by now, or its log ends elsewhere: what would be cut may have counted since.
     #[error("stale truncation request")]
     Overtaken,
+    /// This broker or the leader has not applied a change of the topic's tiering yet.
+    #[error("the tiered storage configuration of the topic is changing")]
+    OtherTier,
     /// The disk under the log has failed (rule 107).
     #[error("the log directory of the partition is offline")]
     Offline,
@@ -204,6 +216,15 @@ pub enum FetchRefused {
     /// No registration of the broker is known that gave it this epoch: newer metadata is on its way, or somebody made it up.
     #[error("broker epoch {0} does not match the broker's registration")]
     UnknownProcess(BrokerEpoch),
+    /// A consumer's offset is only in the bucket. The host reads it from there.
+    #[error("offset {} is in remote storage", .0.fetch.offset)]
+    InTier(Box<TierRead>),
+    /// A follower has to start again with this state, in this tier generation.
+    #[error("the offsets below {} are in remote storage", .1.offset)]
+    MovedToTier(i64, Box<RemoteState>),
+    /// An object in the bucket is missing or damaged.
+    #[error("{0}")]
+    Remote(Arc<str>),
     /// The log could not be read.
     #[error(transparent)]
     Log(ReadError),
@@ -219,6 +240,8 @@ impl FetchRefused {
             FetchRefused::OldProcess { .. } | FetchRefused::UnknownProcess(_) => {
                 ErrorCode::NotLeaderOrFollower
             }
+            FetchRefused::MovedToTier(..) => ErrorCode::OffsetMovedToTieredStorage,
+            FetchRefused::InTier(_) | FetchRefused::Remote(_) => ErrorCode::KafkaStorageError,
             FetchRefused::Log(error) => error.code(),
         }
     }
@@ -242,6 +265,9 @@ pub enum OffsetsRefused {
     /// The watermark has not reached the start of this leader's epoch: what is committed is not known yet (rule 39).
     #[error("the high watermark has not reached the start of this leader's epoch")]
     NotAvailable,
+    /// The record may be in the bucket. The host completes the lookup there.
+    #[error("the lookup needs remote storage")]
+    InTier(Box<TierLookup>),
     /// The log could not be read.
     #[error(transparent)]
     Log(#[from] ReadError),
@@ -252,7 +278,7 @@ impl OffsetsRefused {
     pub fn code(&self) -> ErrorCode {
         match self {
             OffsetsRefused::Leader(refusal) => refusal.code(),
-            OffsetsRefused::NotAvailable => ErrorCode::OffsetNotAvailable,
+            OffsetsRefused::NotAvailable | OffsetsRefused::InTier(_) => ErrorCode::OffsetNotAvailable,
             OffsetsRefused::Log(error) => error.code(),
         }
     }

@@ -24,10 +24,10 @@ pub use error::{
 pub use fetcher::{FetchRound, Fetcher};
 pub use inbox::FetchInbox;
 pub use replica::{
-    Accepted, Acks, AskAgain, Breach, CutLoss, Deleted, Durability, Fetch, FetchPlan, Fetched, FollowerFetch,
-    FollowerPosition, Following, FoundOffset, InSyncProposal, Isolation, LeadersMarks, Leadership, Member,
-    OffsetPlan, OffsetQuery, ProposalAnswer, ReadReplica, Replica, Seen, Source, ToldEnd,
-    lag_look_interval_ms,
+    Accepted, Acks, AskAgain, Bootstrap, Breach, CutLoss, Deleted, Durability, Fetch, FetchPlan, Fetched,
+    FollowerFetch, FollowerPosition, Following, FoundOffset, InSyncProposal, Isolation, LeadersMarks,
+    Leadership, Member, OffsetPlan, OffsetQuery, ProposalAnswer, ReadReplica, Replica, Seen, Source,
+    TierLeader, TierLookup, TierMarks, TierRead, ToldEnd, lag_look_interval_ms,
 };
 pub use session::{
     CacheLimits, Newcomer, Opened, PartitionFetch, PartitionOutcome, Session, SessionCache, SessionError,

@@ -15,7 +15,7 @@ mod segment;
 mod shutdown;
 
 pub use checkpoint::{CheckpointError, OffsetMap, parse_offsets, render_offsets};
-pub use cleaner::{CleanError, CleanProgress, Cleaned, CleanerLimits, Cleaning, Dirt};
+pub use cleaner::{BatchCleaner, CleanError, CleanProgress, Cleaned, CleanerLimits, Cleaning, Dirt};
 pub use disk::{
     DirEntry, DirLock, Disk, DiskFile, Random, RealDisk, Shortage, SimDisk, SimFaults, SpaceWait,
     WriteBuffers,
@@ -25,7 +25,6 @@ pub use journal::{
     InRound, JOURNAL_WITNESS, Journal, JournalContent, JournalEntry, JournalHead, JournalKey, JournalKind,
     JournalReader, JournalRows, Replayed, Round, Takes, has_journal, is_journal,
 };
-pub use log::SealedSegment;
 pub use log::{
     AbortedTransaction, ActiveProducer, AnnouncedCut, AppendError, Appended, BatchOutline, COUNTED_EARLY,
     CleanupPolicy, ClosingLog, CompressedCheck, CopyStep, CutTicket, DeletedSegments, EpochEnd, FirstBatch,
@@ -34,6 +33,7 @@ pub use log::{
     RecordFault, RecoveryReport, Shutdown, StagedResumePoint, Tail, TimestampOffset, Unsynced, WholeCopy,
     full_disk_remedy,
 };
+pub use log::{LogToTier, PendingSegment, RemoteState, SealedSegment, TierConfig, TierMode};
 pub use log_dir::{
     Arrival, Assigned, Checkpoints, DirLives, FolderKind, FoundFuture, FutureFate, LastShutdown, LogDir,
     MetaProperties, MetaPropertiesError, PartitionFolder, Switch, can_have_future, is_left_in_order,

@@ -7,6 +7,7 @@ mod after_recovery;
 mod balancing;
 pub mod bounds;
 mod broker;
+mod bucket_upkeep;
 mod exporter;
 mod in_process;
 mod inside;

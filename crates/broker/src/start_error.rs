@@ -33,6 +33,9 @@ pub enum StartError {
     /// A mechanism of SASL cannot be offered.
     #[error("{0}")]
     Sasl(String),
+    /// The bucket of tiered storage is not configured correctly.
+    #[error("{0}")]
+    Bucket(String),
     /// The controller refuses this broker.
     #[error(transparent)]
     Join(#[from] CannotJoin),

@@ -52,9 +52,12 @@ enum Command {
     /// Migrate a running cluster from Apache Kafka to Gracchus, or back
     #[command(subcommand)]
     Move(gracchus_migration::MoveCommand),
-    /// Create, list, describe, alter and delete topics
+    /// Create, list, describe, alter, delete and restore topics
     #[command(subcommand)]
     Topic(topic::TopicCommand),
+    /// Check the object store for tiered storage, and list its topics
+    #[command(subcommand)]
+    Bucket(gracchus_commands::bucket::BucketCommand),
     /// Reassign partitions, verify replicas and elect leaders
     #[command(subcommand)]
     Partition(partition::PartitionCommand),
@@ -140,6 +143,7 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Quorum(command) => with_runtime(quorum::run(command)),
         Command::Upgrade(command) => with_runtime(upgrade::run(command)),
         Command::Move(command) => with_runtime(gracchus_migration::run(command)),
+        Command::Bucket(command) => with_runtime(gracchus_commands::bucket::run(command)),
         Command::Topic(command) => with_runtime(topic::run(command)),
         Command::Partition(command) => with_runtime(partition::run(command)),
         Command::Records(command) => with_runtime(records::run(command)),

@@ -64,8 +64,11 @@ impl Health {
     async fn ask_brokers(&mut self, client: &Client, cluster: &ClusterDescription) {
         for node in cluster.nodes.iter().filter(|node| !node.is_fenced) {
             let broker = node.broker.id;
-            let answer = timeout(PATIENCE, client.describe_log_dirs_of(broker, &[])).await;
-            self.note_answer(broker, answer.ok());
+            let answer = timeout(PATIENCE, client.describe_storage(broker, &[])).await.ok();
+            let errors = answer.iter().flatten().flat_map(|it| &it.remote_errors);
+            self.remote_storage_errors
+                .extend(errors.map(|error| format!("broker {broker}: {error}")));
+            self.note_answer(broker, answer.map(|it| Ok(it?.log_dirs)));
         }
     }
 
@@ -159,6 +162,7 @@ impl Health {
             && self.fenced_brokers.is_empty()
             && self.silent_brokers.is_empty()
             && self.offline_log_dirs.is_empty()
+            && self.remote_storage_errors.is_empty()
             && partitions.iter().all(|names| names.is_empty())
     }
 }

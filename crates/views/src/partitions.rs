@@ -16,6 +16,7 @@ pub struct Content {
     pub start: Option<i64>,
     pub end: Option<i64>,
     pub bytes: Option<i64>,
+    pub remote: Option<client::RemoteLog>,
 }
 
 impl Content {
@@ -44,21 +45,27 @@ pub async fn contents(
     let all: Vec<_> = contents.keys().cloned().collect();
     let starts = offsets(client, &all, OffsetSpec::Earliest).await?;
     let ends = offsets(client, &all, OffsetSpec::Latest).await?;
-    let mut bytes = BTreeMap::new();
+    let (mut bytes, mut remote) = (BTreeMap::new(), BTreeMap::new());
     for (leader, partitions) in by_leader {
         // A broker that does not serve it, or not us, leaves the column empty.
+        let storage = client
+            .describe_storage(leader, &partitions)
+            .await
+            .unwrap_or_default();
+        let replicas = storage.log_dirs.into_iter().flat_map(|dir| dir.replicas);
         bytes.extend(
-            client
-                .partition_sizes(leader, &partitions)
-                .await
-                .unwrap_or_default(),
+            replicas
+                .filter(|it| !it.is_future)
+                .map(|it| (it.partition, it.bytes)),
         );
+        remote.extend(storage.remote_logs);
     }
     for (partition, content) in &mut contents {
         *content = Content {
             start: offset(&starts, partition),
             end: offset(&ends, partition),
             bytes: bytes.get(partition).copied(),
+            remote: remote.get(partition).copied(),
         };
     }
     Ok(contents)

@@ -180,6 +180,8 @@ fn view(
             end: content.end,
             records: content.records(),
             bytes: content.bytes,
+            remote_bytes: content.remote.and_then(|it| it.bytes),
+            upload_lag_bytes: content.remote.map(|it| it.upload_lag_bytes),
         }
     };
     let set = configs

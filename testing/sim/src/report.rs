@@ -75,11 +75,39 @@ moments! {
     MoveInterrupted,
     /// A change of the voters was appended.
     VotersChanged,
+    /// A manifest has a new segment.
+    Uploaded,
+    /// A consumer was served from the bucket.
+    RemoteRead,
+    /// Retention has raised the start of a manifest.
+    RemoteTrimmed,
+    /// Remote segments were compacted.
+    RemoteCompacted,
+    /// A deposed leader has missed an object that its manifest names.
+    RemoteObjectGone,
+    /// A leader has deleted objects that no manifest names.
+    OrphansSwept,
+    /// A replica has emptied its log, and continues behind remote records.
+    ResumedFromTier,
+    /// An uncleanly elected leader has done so.
+    ManifestAdopted,
+    /// A deposed leader has found a later one's manifest.
+    WriterFenced,
+    /// A swap was applied although its sender got an error.
+    SwapResponseLost,
+    /// An outage of the bucket has begun.
+    BucketDown,
 }
 
 /// How often each interesting state was reached.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Coverage([usize; MOMENTS.len()]);
+
+impl Default for Coverage {
+    fn default() -> Coverage {
+        Coverage([0; MOMENTS.len()])
+    }
+}
 
 impl Coverage {
     pub(crate) fn note(&mut self, moment: Moment) {

@@ -76,6 +76,10 @@ pub struct DevArgs {
     /// Serve /metrics and the health probes on this port of --host
     #[arg(long, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     metrics_port: Option<u16>,
+    /// Enable tiered storage with a local directory as the bucket; a topic uses it with
+    /// remote.storage.enable=true [default: .bucket in the data directory]
+    #[arg(long, value_name = "DIR", num_args = 0..=1)]
+    tiered_storage: Option<Option<PathBuf>>,
     /// Override a Kafka configuration key of the node; repeatable
     #[arg(long = "override", value_name = "KEY=VALUE", value_parser = crate::connect::key_value)]
     overrides: Vec<(String, String)>,
@@ -205,6 +209,7 @@ impl DevArgs {
         }
         self.choose_folder(&mut given)?;
         self.choose_listeners(&mut given)?;
+        self.choose_bucket(&mut given)?;
         // The older name would lose against what was chosen.
         given.add_overrides(self.overrides.iter().map(|(key, value)| match key.as_str() {
             "log.dir" => ("log.dirs".to_owned(), value.clone()),
@@ -269,6 +274,37 @@ impl DevArgs {
                 Ok(())
             }
         }
+    }
+
+    /// A data directory that has its own bucket keeps it without the flag.
+    fn choose_bucket(&self, given: &mut Given) -> Result<(), Usage> {
+        const URL: &str = "remote.log.storage.url";
+        let overridden = self
+            .overrides
+            .iter()
+            .rfind(|(key, _)| key == "log.dirs" || key == "log.dir");
+        let dirs = overridden
+            .map(|(_, dirs)| dirs.as_str())
+            .or(given.get("log.dirs"))
+            .unwrap_or(FOLDER);
+        let own = Path::new(dirs.split(',').next().unwrap_or(dirs).trim()).join(".bucket");
+        let dir = match &self.tiered_storage {
+            Some(Some(dir)) => dir,
+            Some(None) => &own,
+            None if own.is_dir() && given.get(URL).is_none() => &own,
+            None => return Ok(()),
+        };
+        let dir = std::path::absolute(dir).map_err(|error| Usage(format!("--tiered-storage: {error}")))?;
+        let origin = Origin::Flag("--tiered-storage");
+        given.set(URL, format!("file://{}", dir.display()), origin.clone());
+        given.set("remote.log.storage.system.enable", "true", origin);
+        // So that a trial shows local retention within seconds.
+        for key in ["log.retention.check.interval.ms", "log.initial.task.delay.ms"] {
+            if given.get(key).is_none() {
+                given.set(key, "1000", Origin::Chosen);
+            }
+        }
+        Ok(())
     }
 
     fn choose_listeners(&self, given: &mut Given) -> Result<(), Usage> {

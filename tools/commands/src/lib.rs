@@ -2,6 +2,7 @@
 
 pub mod acl;
 pub mod balancing;
+pub mod bucket;
 pub mod client_keys;
 mod clock;
 pub mod cluster;

@@ -28,6 +28,11 @@ pub enum TopicCommand {
     Alter(AlterArgs),
     /// Delete topics and all their records
     Delete(DeleteArgs),
+    /// Restore a tiered topic from its bucket, or create a read replica of it
+    ///
+    /// Shows a plan first. No record is downloaded: the new topic serves them from the bucket, at their original
+    /// offsets. The cluster must be configured with the same bucket.
+    Restore(crate::bucket::RestoreTopicArgs),
 }
 
 #[derive(Debug, Args)]
@@ -114,6 +119,7 @@ pub async fn run(command: TopicCommand) -> anyhow::Result<()> {
         TopicCommand::Describe(args) => describe_command(args).await,
         TopicCommand::Alter(args) => alter_command(args).await,
         TopicCommand::Delete(args) => delete_command(args).await,
+        TopicCommand::Restore(args) => crate::bucket::restore_topic(args).await,
     }
 }
 
@@ -319,6 +325,14 @@ fn columns(partitions: &[Partition]) -> Vec<&'static str> {
         columns.push("eligible_leader_replicas as ELR");
         columns.push("last_known_eligible_leader_replicas as LAST KNOWN ELR");
     }
-    columns.extend(["start", "end", "records", "bytes"]);
+    columns.extend(["start", "end", "records"]);
+    match all().any(|it| it.upload_lag_bytes.is_some()) {
+        true => columns.extend([
+            "bytes as LOCAL BYTES",
+            "remote_bytes as REMOTE BYTES",
+            "upload_lag_bytes as UPLOAD LAG",
+        ]),
+        false => columns.push("bytes"),
+    }
     columns
 }

@@ -8,7 +8,7 @@ use client::{Client, CreateMode, FeatureChange, NodeRelease, Releases};
 use gracchus_terminal::output;
 use metadata::image::{
     FEATURES, FORMAT, FORMAT_MAX, Format as OwnFormat, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_MAX,
-    RECOVERED,
+    RECOVERED, TIERED,
 };
 use serde_json::{Value, json};
 
@@ -117,8 +117,14 @@ async fn finalize(args: &FinalizeArgs) -> anyhow::Result<()> {
 
 async fn undo(args: &UndoArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
-    let now = level(&releases(&client).await?, FORMAT);
-    let to = args.to.unwrap_or((now - 1).max(0));
+    // One finalization raises the level by several steps, and its undo goes all the way back.
+    let releases = releases(&client).await?;
+    let lowest = if can_undo(&releases) {
+        lowest_format(&releases)
+    } else {
+        (level(&releases, FORMAT) - 1).max(0)
+    };
+    let to = args.to.unwrap_or(lowest);
     let levels = BTreeMap::from([(FORMAT.to_owned(), to)]);
     update(&client, &levels, FeatureChange::SafeDowngrade, CreateMode::Create).await?;
     let sentence = format!(
@@ -266,7 +272,14 @@ fn page(releases: &Releases) -> String {
 }
 
 fn can_undo(releases: &Releases) -> bool {
-    level(releases, FORMAT) > 0 && level(releases, RECOVERED) == 0
+    level(releases, FORMAT) > lowest_format(releases)
+}
+
+/// The highest format that was written.
+fn lowest_format(releases: &Releases) -> i16 {
+    let written = [(TIERED, OwnFormat::Tiered), (RECOVERED, OwnFormat::Generations)];
+    let floor = written.iter().find(|(feature, _)| level(releases, feature) > 0);
+    floor.map_or(0, |(_, format)| format.level())
 }
 
 fn value(releases: &Releases) -> Value {

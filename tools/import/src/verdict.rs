@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use client::QuotaEntity;
 use model::config::{
     ConfigKey, Effect, Reach, check_running_broker, is_secret, named_broker_key, topic_key,
-    validate_topic_configs,
+    validate_foreign_topic_configs,
 };
 use model::{is_internal, validate_topic_name};
 use security::credential::{ITERATIONS_MAX, ITERATIONS_MIN};
@@ -82,7 +82,7 @@ pub(crate) fn of_topic(name: &str) -> Verdict {
 pub(crate) fn of_topic_setting(name: &str, value: &str) -> Setting {
     let (key, removed) = (topic_key(name), removed(name));
     let is_shown = key.is_some() || removed.is_some();
-    let verdict = match (key, validate_topic_configs([(name, Some(value))])) {
+    let verdict = match (key, validate_foreign_topic_configs([(name, Some(value))])) {
         (None, _) => removed.unwrap_or_else(|| Verdict::left("unknown topic configuration key")),
         _ if name.ends_with(".throttled.replicas") => Verdict::left(OF_A_MOVE),
         (_, Err(why)) => Verdict::left(why.to_string()),

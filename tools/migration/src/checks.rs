@@ -8,7 +8,7 @@ use gracchus_terminal::output;
 use metadata::image::{
     FORMAT, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_MAX, METADATA_VERSIONS, supported_features,
 };
-use model::config::{named_broker_key, validate_topic_configs};
+use model::config::{named_broker_key, validate_foreign_topic_configs};
 
 use super::files::{self, AUTO_JOIN, BOOTSTRAP_SERVERS, VOTERS};
 use super::placing::{self, Goal};
@@ -433,7 +433,9 @@ impl Checks<'_> {
         let mut refused = BTreeMap::<String, Vec<&str>>::new();
         for (topic, settings) in &self.state.topics {
             let told = settings.iter().filter(|(_, value)| value.is_some());
-            if let Err(error) = validate_topic_configs(told.map(|(key, it)| (key.as_str(), it.as_deref()))) {
+            if let Err(error) =
+                validate_foreign_topic_configs(told.map(|(key, it)| (key.as_str(), it.as_deref())))
+            {
                 refused.entry(error.to_string()).or_default().push(topic);
             }
         }

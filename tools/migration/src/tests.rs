@@ -298,7 +298,7 @@ fn what_gracchus_lacks_stops_every_step() {
                 .insert("t".into(), settings("remote.storage.enable=true")),
         )
     };
-    assert!(said(&tiered).contains("tiered storage is not supported"));
+    assert!(said(&tiered).contains("cannot read each other's remote data"));
     for (feature, level, word) in [
         ("kraft.version", 0, "--dynamic-quorum"),
         ("metadata.version", 20, "3.8-IV0"),

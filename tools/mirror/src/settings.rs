@@ -17,6 +17,11 @@ const OF_THE_CLUSTER: [&str; 3] = [
     "leader.replication.throttled.replicas",
 ];
 
+/// Where a cluster stores records is its own matter too: the target may have another bucket, or none.
+fn is_of_the_cluster(name: &str) -> bool {
+    OF_THE_CLUSTER.contains(&name) || name.starts_with("remote.") || name.starts_with("local.retention.")
+}
+
 /// What keeps records safe. Who has set one at the target does not lose it because the source's topic has none.
 const OF_SAFETY: [&str; 3] = ["durability", IN_SYNC, "unclean.leader.election.enable"];
 
@@ -48,7 +53,7 @@ pub(crate) fn own(source: &[ConfigEntry], replicas: usize) -> (BTreeMap<String, 
         .filter(|entry| entry.source == ConfigSource::Topic || is_promised(entry))
     {
         let (name, text) = (entry.name.as_str(), entry.value.as_deref());
-        if OF_THE_CLUSTER.contains(&name) {
+        if is_of_the_cluster(name) {
             continue;
         }
         let mut text = match validate_topic_configs([(name, text)]) {
@@ -80,7 +85,7 @@ pub(crate) fn changes(
         let is_set = entry.source == ConfigSource::Topic;
         let inherited = || value(source, name).filter(|_| OF_THE_RECORDS.contains(&name));
         let Some(wanted) = own.get(name).map(String::as_str).or_else(inherited) else {
-            let stays = OF_THE_CLUSTER.contains(&name) || OF_SAFETY.contains(&name);
+            let stays = is_of_the_cluster(name) || OF_SAFETY.contains(&name);
             let is_stale = is_set && !stays && value(source, name).is_some();
             return is_stale.then_some(ConfigChange::Delete);
         };
@@ -121,6 +126,8 @@ mod tests {
             ("message.format.version", "0.10.2", Topic),
             ("leader.replication.throttled.replicas", "0:1", Topic),
             (IN_SYNC, "2", File),
+            ("remote.storage.enable", "true", Topic),
+            ("local.retention.ms", "-2", Default),
             ("durability", "fsync", Default),
             ("retention.ms", "-1", File),
             ("segment.ms", "5", File),
@@ -134,6 +141,7 @@ mod tests {
             (IN_SYNC, "1", Topic),
             ("retention.ms", "604800000", Default),
             ("segment.ms", "7", Topic),
+            ("local.retention.ms", "5", Topic),
             ("durability", "pagecache", Topic),
             (MESSAGE_BYTES, "2000000", Topic),
         ]);

@@ -47,6 +47,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "sim",
         &[
+            "tiering",
             "node",
             "planted",
             "model",
@@ -61,6 +62,11 @@ const LAYERS: &[(&str, &[&str])] = &[
             "share",
         ],
     ),
+    (
+        "tiering",
+        &["model", "wire", "storage", "replication", "metadata", "planted"],
+    ),
+    ("bucket", &["tiering", "transport"]),
     ("text", &["model", "security"]),
     ("http-client", &["security"]),
     ("identity", &["text", "security", "http-client"]),
@@ -73,6 +79,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker-config",
         &[
+            "bucket",
             "node",
             "text",
             "model",
@@ -121,6 +128,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker-replicas",
         &[
+            "tiering",
             "platform",
             "node",
             "model",
@@ -170,6 +178,8 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "broker",
         &[
+            "tiering",
+            "replication",
             "node",
             "model",
             "balancer",
@@ -205,9 +215,9 @@ const LAYERS: &[(&str, &[&str])] = &[
     (
         "commands",
         &[
-            "platform", "terminal", "log-dump", "text", "broker", "client", "console", "import", "mirror",
-            "registry", "rest", "views", "web", "model", "balancer", "security", "wire", "storage",
-            "metadata",
+            "bucket", "tiering", "platform", "terminal", "log-dump", "text", "broker", "client", "console",
+            "import", "mirror", "registry", "rest", "views", "web", "model", "balancer", "security", "wire",
+            "storage", "metadata",
         ],
     ),
     (

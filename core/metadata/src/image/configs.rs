@@ -22,6 +22,10 @@ impl ConfigKind {
     pub const CLIENT_METRICS: ConfigKind = ConfigKind(16);
     /// A group.
     pub const GROUP: ConfigKind = ConfigKind(32);
+    /// Gracchus only: the [`Tier`](super::Tier) of a topic, by the topic's name.
+    pub const TIER: ConfigKind = ConfigKind(100);
+    /// Gracchus only: a [`Purge`](super::Purge), by its location.
+    pub const PURGE: ConfigKind = ConfigKind(101);
 
     /// The record that gives a resource of this kind a setting, or without a value takes it away.
     pub fn record(self, resource: &str, name: &str, value: Option<&str>) -> ConfigRecord {

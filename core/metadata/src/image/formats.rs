@@ -13,8 +13,12 @@ use super::features::{Features, METADATA_VERSION, supported_features};
 pub const FORMAT: &str = "gracchus.format";
 /// At level 1 once a quorum was recovered. Nobody can change it.
 pub const RECOVERED: &str = "gracchus.recovered";
+/// At level 1 once a topic was tiered. Nobody can change it.
+pub const TIERED: &str = "gracchus.tiered";
+/// A broker that has a bucket registers with this feature. It never gets a level.
+pub const BUCKET: &str = "gracchus.bucket";
 /// The highest level of [`FORMAT`].
-pub const FORMAT_MAX: i16 = 1;
+pub const FORMAT_MAX: i16 = 2;
 /// The level of `metadata.version` that Apache Kafka 4.4.0 keeps for its tests, 4.5-IV0. It changes no record.
 pub const METADATA_VERSION_UNSTABLE: i16 = 34;
 /// What the name of a feature begins with by which a node tells its version: a registration has no other place for it.
@@ -25,11 +29,13 @@ const RUNS: &str = "gracchus.runs.";
 pub enum Format {
     /// The mark of a recovered quorum beside the metadata log: who ignored it would follow the lost voters.
     Generations = 1,
+    /// Tiered logs: a version that ignored the bucket would take the local records for all.
+    Tiered = 2,
 }
 
 impl Format {
     /// All of them, by level.
-    pub const ALL: [Format; 1] = [Format::Generations];
+    pub const ALL: [Format; 2] = [Format::Generations, Format::Tiered];
 
     /// The level of [`FORMAT`] from which on it may be written.
     pub fn level(self) -> i16 {
@@ -40,6 +46,7 @@ impl Format {
     pub fn brings(self) -> &'static str {
         match self {
             Format::Generations => "nodes left out of `gracchus quorum recover` shut down if they return",
+            Format::Tiered => "topics can use tiered storage",
         }
     }
 
@@ -47,6 +54,7 @@ impl Format {
     pub fn is_final_after(self) -> &'static str {
         match self {
             Format::Generations => "a quorum is recovered",
+            Format::Tiered => "a topic is tiered",
         }
     }
 }
@@ -61,6 +69,7 @@ impl Features {
     pub fn has_written(&self, format: Format) -> bool {
         match format {
             Format::Generations => self.level(RECOVERED) > 0,
+            Format::Tiered => self.level(TIERED) > 0,
         }
     }
 
@@ -79,7 +88,7 @@ impl Features {
 
 /// Apache Kafka's features and ours, with the levels that this version works with.
 pub fn known_features() -> SupportedFeatures {
-    let own = [(FORMAT, FORMAT_MAX), (RECOVERED, 1)];
+    let own = [(FORMAT, FORMAT_MAX), (RECOVERED, 1), (TIERED, 1)];
     let own = own.map(|(name, max)| (Arc::from(name), LevelRange { min: 0, max }));
     supported_features().into_iter().chain(own).collect()
 }

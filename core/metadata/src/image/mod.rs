@@ -10,6 +10,7 @@ mod configs;
 mod features;
 mod formats;
 mod partition;
+mod tiers;
 mod topics;
 
 use std::sync::Arc;
@@ -30,12 +31,14 @@ pub use features::{
     METADATA_VERSION_MAX, METADATA_VERSION_MIN, METADATA_VERSIONS, REPLICATION, supported_features,
 };
 pub use formats::{
-    FORMAT, FORMAT_MAX, Format, METADATA_VERSION_UNSTABLE, RECOVERED, known_features, runs, version_in,
+    BUCKET, FORMAT, FORMAT_MAX, Format, METADATA_VERSION_UNSTABLE, RECOVERED, TIERED, known_features, runs,
+    version_in,
 };
 pub use partition::{
     DIRECTORY_LOST, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, LeaderRecovery, NO_LEADER_CHANGE, Partition,
     PartitionError,
 };
+pub use tiers::{BUCKET_INITIALIZED, Purge, Tier};
 pub use topics::{Topic, Topics};
 
 use crate::delta::Delta;

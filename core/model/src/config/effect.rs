@@ -28,8 +28,10 @@ use Effect::{NoSuchPart, NotServedYet, Refused};
 /// For keys without a doc: the first row counts that has a part of the key's name, among those between its spaces.
 const REASONS: &[(&str, Effect)] = &[
     (
-        "remote.storage.enable",
-        Refused("`true` when creating or altering a topic, because tiered storage is not supported"),
+        "remote.log.metadata. remote.log.storage.manager.",
+        NoSuchPart(
+            "tiered storage needs no plugin, and keeps its metadata in the bucket; see remote.log.storage.url",
+        ),
     ),
     (
         "ssl.",
@@ -68,7 +70,10 @@ const REASONS: &[(&str, Effect)] = &[
         "early.start.listeners",
         NoSuchPart("controller listeners always start before ACLs are loaded, and broker listeners after"),
     ),
-    ("remote. local.retention. tiered", NotServedYet("tiered storage")),
+    (
+        "remote.",
+        NoSuchPart("tiered storage has no such pool, window or limit"),
+    ),
     (
         "assignor.offload",
         NoSuchPart("small groups are assigned inline, large ones on a separate thread"),

@@ -11,6 +11,7 @@ mod group;
 mod key;
 mod row;
 mod running;
+mod tier_source;
 mod topic;
 mod value;
 
@@ -30,5 +31,8 @@ pub use running::{
     Reach, RunningError, check_running_broker, is_secret, listener_setting, named_broker_key,
     running_broker_keys,
 };
-pub use topic::{check_together, topic_key, topic_keys, validate_topic_configs};
+pub use tier_source::{READ_REPLICA_OF, RESTORE_FROM, TierSource};
+pub use topic::{
+    check_together, topic_key, topic_keys, validate_foreign_topic_configs, validate_topic_configs,
+};
 pub use value::{ConfigError, Value};

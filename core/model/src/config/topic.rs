@@ -1,8 +1,8 @@
 //! The keys of a topic.
 
+use super::ConfigError;
 use super::row::*;
 use super::value::invalid;
-use super::{ConfigError, Value};
 
 const MILLISECOND: i64 = 1;
 const MINUTE: i64 = 60 * 1000;
@@ -59,8 +59,10 @@ resource_keys! {
         "For tests: a segment size that may be below the minimum of segment.bytes.";
     "leader.replication.throttled.replicas" List "", THROTTLED, ALONE,
         "The replicas whose replication is throttled on the leader side by leader.replication.throttled.rate: a list of `partition:broker`, or `*` for all.";
-    "local.retention.bytes" Long "-2", at_least(-2), same("log.local.retention.bytes"), LATER;
-    "local.retention.ms" Long "-2", at_least(-2), same("log.local.retention.ms"), LATER;
+    "local.retention.bytes" Long "-2", at_least(-2), same("log.local.retention.bytes"),
+        "With tiered storage, the maximum size of the local log before uploaded segments are deleted from it. -2 means retention.bytes, and -1 no limit.";
+    "local.retention.ms" Long "-2", at_least(-2), same("log.local.retention.ms"),
+        "With tiered storage, how long uploaded segments stay on local disks. -2 means retention.ms, and -1 no limit. In a compacted topic it is at most max.compaction.lag.ms.";
     "max.compaction.lag.ms" Long "9223372036854775807", at_least(1), same("log.cleaner.max.compaction.lag.ms"),
         "The maximum time that a record remains uncompacted. After this time its log is compacted regardless of the dirty ratio.";
     "max.decompressed.message.bytes" Int "104857600", between(1, 2_147_483_639), same("max.decompressed.message.bytes"),
@@ -83,11 +85,20 @@ resource_keys! {
         "The source cluster and topic of this mirror topic, whose offsets it preserves. Set by `gracchus mirror`. While it is set, writes from producers are rejected. Gracchus-specific.";
     "preallocate" Boolean "false", ANY, same("log.preallocate"),
         "Whether to preallocate disk space for a whole segment on the first append, provided that 10% of the disk remains free. The file size still reflects only the records written, and unused space is released when the segment is closed.";
-    "remote.copy.lag.bytes" Long "-1", at_least(-1), same("log.remote.copy.lag.bytes"), LATER;
-    "remote.copy.lag.ms" Long "0", at_least(-1), same("log.remote.copy.lag.ms"), LATER;
-    "remote.log.copy.disable" Boolean "false", ANY, ALONE, LATER;
-    "remote.log.delete.on.disable" Boolean "false", ANY, ALONE, LATER;
-    "remote.storage.enable" Boolean "false", ANY, ALONE, LATER;
+    "remote.copy.lag.bytes" Long "-1", at_least(-1), same("log.remote.copy.lag.bytes"),
+        "A closed segment is uploaded once this many bytes follow it, or after remote.copy.lag.ms. 0 means at once, and -1 local.retention.bytes.";
+    "remote.copy.lag.ms" Long "0", at_least(-1), same("log.remote.copy.lag.ms"),
+        "A closed segment is uploaded once its newest record is this old, or after remote.copy.lag.bytes. 0 means at once, and -1 local.retention.ms.";
+    "remote.log.copy.disable" Boolean "false", ANY, ALONE,
+        "Whether uploads stop. The remote segments stay readable until retention deletes them.";
+    "remote.log.delete.on.disable" Boolean "false", ANY, ALONE,
+        "Must be true to set remote.storage.enable=false, which deletes the remote segments.";
+    "remote.storage.enable" Boolean "false", ANY, ALONE,
+        "Whether closed segments are uploaded to the bucket in remote.log.storage.url, and read from there after local retention has deleted them.";
+    "remote.unclean.recovery.wait" Boolean "true", ANY, ALONE,
+        "Whether a leader that may lack committed records compares its log with the bucket before it serves. Set it to false to serve while the bucket is unreachable, at the risk that tiering stops for the partition. Gracchus-specific.";
+    "remote.upload.interval.ms" Long "3600000", at_least(1), same("log.remote.upload.interval.ms"),
+        "With tiered storage, the age at which the active segment is rolled so that it is uploaded. It bounds what a restore from the bucket lacks. Gracchus-specific.";
     "retention.bytes" Long "-1", ANY, same("log.retention.bytes"),
         "The maximum size of a partition's log before old segments are deleted. -1 means no limit.";
     "retention.ms" Long "604800000", at_least(-1), RETENTION,
@@ -128,12 +139,32 @@ pub fn validate_topic_configs<'a>(
             name: name.to_owned(),
         })?;
         let text = text.ok_or_else(|| invalid(name, "null", "a value is required"))?;
-        if (name, key.parse(text)?) == ("remote.storage.enable", Value::Boolean(true)) {
-            return Err(invalid(name, text, "tiered storage is not supported"));
-        }
+        key.parse(text)?;
         all.push((name, text));
     }
     check_together(all)
+}
+
+/// The same for a topic of another cluster, whose remote data is in a format or a place that is not ours.
+///
+/// # Errors
+/// The first setting that is unknown or wrong, or that enables tiered storage.
+pub fn validate_foreign_topic_configs<'a>(
+    settings: impl IntoIterator<Item = (&'a str, Option<&'a str>)>,
+) -> Result<(), ConfigError> {
+    let settings: Vec<_> = settings.into_iter().collect();
+    let is_on = |text: &&str| text.trim().eq_ignore_ascii_case("true");
+    match settings
+        .iter()
+        .find_map(|(name, text)| text.filter(is_on).filter(|_| *name == "remote.storage.enable"))
+    {
+        Some(text) => Err(invalid(
+            "remote.storage.enable",
+            text,
+            "Apache Kafka and Gracchus cannot read each other's remote data",
+        )),
+        None => validate_topic_configs(settings),
+    }
 }
 
 /// Checks all settings of a topic against each other; each by itself was looked at before.

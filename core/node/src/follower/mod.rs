@@ -4,6 +4,7 @@
 
 mod request;
 mod response;
+pub mod tier;
 
 use std::collections::BTreeSet;
 

@@ -8,6 +8,7 @@ use replication::{CutRefused, FollowRefused, FollowerPosition, Following, Leader
 use storage::EpochEnd;
 use wire::messages::fetch::{FetchResponse, PartitionData};
 
+use super::tier;
 use crate::PartitionKey;
 use crate::truncation::Truncation;
 
@@ -90,6 +91,10 @@ pub fn apply(
             })
         }
         Some(ErrorCode::None) => append(log, sent, data, age_ms),
+        Some(ErrorCode::OffsetMovedToTieredStorage) if let Some(moved) = data.tier.first() => {
+            let state = tier::remote_state(moved, Offset(data.log_start_offset));
+            truncate(log, sent, Truncation::Resume(moved.generation, &state))
+        }
         Some(ErrorCode::OffsetOutOfRange) => Applied::OutOfRange,
         code => {
             log.report(sent.following, Problem::Error(code));
@@ -123,6 +128,7 @@ fn append(log: &mut dyn FollowerLog, sent: &FollowerPosition, data: PartitionDat
         high_watermark: Offset(data.high_watermark),
         log_start_offset: Offset(data.log_start_offset),
         age_ms,
+        tier: data.tier.first().map(tier::marks),
     };
     let mut appended = log.append(sent.asked(), &records, marks);
     if let Err(FollowRefused::InsideOfBatch(base) | FollowRefused::Uncompared(base)) = appended

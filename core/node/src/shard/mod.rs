@@ -183,6 +183,6 @@ pub fn write_error(refused: &AppendRefused) -> WriteError {
         }
         AppendRefused::Log(AppendError::ProducerFenced { .. }) => WriteError::ProducerFenced,
         AppendRefused::Log(AppendError::CoordinatorFenced { .. }) => WriteError::CoordinatorFenced,
-        AppendRefused::Log(_) => WriteError::Storage,
+        AppendRefused::ReadReplica | AppendRefused::Log(_) => WriteError::Storage,
     }
 }

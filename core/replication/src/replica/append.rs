@@ -73,6 +73,9 @@ impl<P, F: Clone> Replica<P, F> {
         }
         let leader_epoch = leading.leader_epoch;
         let judged = judged?;
+        if self.is_read_replica() {
+            return self.append_to_read_replica(&judged);
+        }
         match (acks, self.durability) {
             (Acks::All, Durability::Fsync) => self.log.allow_deferral(),
             _ => self.log.forbid_deferral().map_err(AppendError::from)?,
@@ -92,7 +95,28 @@ impl<P, F: Clone> Replica<P, F> {
             appended,
             required,
             committed: self.high_watermark >= required,
-            log_start_offset: self.log.log_start_offset(),
+            log_start_offset: self.log.earliest_offset(),
+        })
+    }
+
+    /// A transaction can add the partition though it cannot write to it. Its marker is dropped, or the coordinator would retry
+    /// for ever.
+    fn append_to_read_replica(&self, judged: &JudgedBatches) -> Result<Accepted, AppendRefused> {
+        if !judged.are_markers() {
+            return Err(AppendRefused::ReadReplica);
+        }
+        let last = Offset(self.high_watermark.0.saturating_sub(1));
+        Ok(Accepted {
+            appended: Appended {
+                first_offset: last,
+                last_offset: last,
+                log_append_time_ms: None,
+                duplicate: true,
+                bytes: 0,
+            },
+            required: self.high_watermark,
+            committed: true,
+            log_start_offset: self.log.earliest_offset(),
         })
     }
 

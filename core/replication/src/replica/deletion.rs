@@ -5,7 +5,7 @@ use model::Offset;
 
 use super::super::error::DeletionRefused;
 use super::super::waits::{ProduceOutcome, Woken};
-use super::Replica;
+use super::{Replica, Role};
 
 /// What became of a deletion.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +32,9 @@ impl<P, F: Clone> Replica<P, F> {
         woken: &mut Vec<Woken<P, F>>,
     ) -> Result<Deleted, DeletionRefused> {
         self.leading(None)?;
+        if self.is_read_replica() {
+            return Err(DeletionRefused::ReadReplica);
+        }
         let cleanup = self.log.config().cleanup;
         if cleanup.compact && !cleanup.delete {
             return Err(DeletionRefused::Policy);
@@ -44,7 +47,11 @@ impl<P, F: Clone> Replica<P, F> {
                 high_watermark,
             });
         }
-        if self.log.set_log_start_offset(required) {
+        if let Role::Leader(leading) = &mut self.role
+            && self.log.config().tier.is_some()
+        {
+            leading.delete_upto = leading.delete_upto.max(required);
+        } else if self.log.set_log_start_offset(required) {
             self.watches.notify(|_| Some(0), woken);
             self.check_marks(self.last_stable_offset(), woken);
         }
@@ -60,7 +67,7 @@ impl<P, F: Clone> Replica<P, F> {
         let leading = self.as_leader()?;
         let followers = leading.followers.iter().filter(|it| it.member.is_active);
         let starts = followers.map(|it| it.told.map_or(Offset::NONE, |told| told.log_start_offset));
-        Some(starts.fold(self.log.log_start_offset(), Offset::min))
+        Some(starts.fold(self.log.earliest_offset(), Offset::min))
     }
 
     /// Waits until the log of every replica begins at `required`. Called under the same lock as the deletion.

@@ -1,12 +1,12 @@
 //! Reading for a fetch: who may read how far, and where a reader has strayed from this log.
 
 use model::{LeaderEpoch, Offset};
-use storage::{AbortedTransaction, EpochEnd, FirstBatch, LogOutline, LogReader};
+use storage::{AbortedTransaction, EpochEnd, FirstBatch, LogOutline, LogReader, LogToTier};
 use wire::Records;
 
 use super::super::error::{FetchRefused, LeaderRefusal};
 use super::super::waits::WatchId;
-use super::{Replica, Role, check_epoch};
+use super::{Replica, Role, TierMarks, TierRead, check_epoch};
 
 /// How far a reader may read (rule 66).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +60,8 @@ pub struct Seen {
     pub log_start_offset: Offset,
     /// The offset after the last.
     pub log_end_offset: Offset,
+    /// Present if the partition is tiered.
+    pub tier: Option<TierMarks>,
 }
 
 /// What a fetch found.
@@ -87,6 +89,8 @@ pub struct FetchPlan {
     seen: Seen,
     upto: Offset,
     diverging: Option<EpochEnd>,
+    /// Where a follower has to start again.
+    pub(super) resume: Option<Box<(LogToTier, Offset)>>,
 }
 
 impl<P, F: Clone> Replica<P, F> {
@@ -108,9 +112,22 @@ impl<P, F: Clone> Replica<P, F> {
         self.log.note_fetch();
         let end = self.log.log_end_offset();
         let diverging = self.diverging(fetch)?;
-        let in_log = fetch.offset >= self.log.log_start_offset() && fetch.offset <= end;
+        let in_log = fetch.offset >= self.log.earliest_offset() && fetch.offset <= end;
         if diverging.is_none() && !in_log {
             return Err(FetchRefused::OutOfRange(fetch.offset));
+        }
+        let local_start = self.log.log_start_offset();
+        if diverging.is_none() && fetch.offset < local_start {
+            // Only the leader has the manifest.
+            let seen = self
+                .seen()
+                .filter(|_| self.is_leader())
+                .ok_or(LeaderRefusal::NotLeader)?;
+            return Err(FetchRefused::InTier(Box::new(TierRead {
+                fetch: *fetch,
+                seen,
+                local_start,
+            })));
         }
         self.plan(fetch, self.readable(fetch.isolation), diverging)
     }
@@ -127,6 +144,7 @@ impl<P, F: Clone> Replica<P, F> {
             seen: self.seen().ok_or(LeaderRefusal::NotLeader)?,
             upto,
             diverging,
+            resume: None,
         })
     }
 
@@ -155,7 +173,8 @@ impl<P, F: Clone> Replica<P, F> {
             leader_epoch,
             high_watermark: self.high_watermark,
             last_stable_offset: self.last_stable_offset(),
-            log_start_offset: self.log.log_start_offset(),
+            log_start_offset: self.log.earliest_offset(),
+            tier: self.tier_marks(),
             log_end_offset: self.log.log_end_offset(),
         })
     }
@@ -203,7 +222,12 @@ impl FetchPlan {
             seen,
             upto,
             diverging,
+            resume,
         } = self;
+        if let Some((resume, tier)) = resume.zip(seen.tier) {
+            let state = resume.0.state_at(resume.1)?;
+            return Err(FetchRefused::MovedToTier(tier.generation, Box::new(state)));
+        }
         let reads_committed = fetch.isolation == Isolation::ReadCommitted;
         let mut fetched = Fetched {
             records: Records::empty(),

@@ -11,7 +11,7 @@ use super::super::error::{FetchRefused, LeaderRefusal};
 use super::super::waits::Woken;
 use super::fetch::{Fetch, FetchPlan};
 use super::leading::{Follower, Told};
-use super::{Replica, Role};
+use super::{Bootstrap, Replica, Role};
 
 /// What a follower says of its log beside the offset it asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub struct FollowerFetch {
     pub end: ToldEnd,
     /// The start of its log.
     pub log_start_offset: Offset,
+    /// Where it starts if it is empty.
+    pub bootstrap: Bootstrap,
     /// What it asks for.
     pub fetch: Fetch,
 }
@@ -58,6 +60,11 @@ impl<P, F: Clone> Replica<P, F> {
         self.log.note_fetch();
         let fetch = &asked.fetch;
         let (start, end) = (self.log.log_start_offset(), self.log.log_end_offset());
+        if let Some(offset) = self.resume_offset(asked) {
+            let mut plan = self.plan(fetch, end, None)?;
+            plan.resume = Some(Box::new((self.log.to_tier(), offset)));
+            return Ok(plan);
+        }
         let diverging = self.follower_diverges(asked)?;
         if diverging.is_none() {
             if fetch.offset < start || fetch.offset > end {
@@ -111,7 +118,7 @@ impl<P, F: Clone> Replica<P, F> {
         if fetch.offset == asked.log_start_offset {
             return Ok(None);
         }
-        let start = self.log.log_start_offset();
+        let start = self.log.earliest_offset();
         let before = Offset(fetch.offset.0.saturating_sub(1));
         let known = self.log.epoch_of(before).filter(|_| fetch.offset > start);
         Ok(known.map(|leader_epoch| EpochEnd {

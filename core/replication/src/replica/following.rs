@@ -12,7 +12,7 @@ use wire::records::{Entry, batches, entries};
 use super::super::error::FollowRefused;
 use super::super::waits::Woken;
 use super::invariants::Breach;
-use super::{Durability, Replica, Role};
+use super::{Durability, Replica, Role, TierMarks};
 
 /// Whom a replica follows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -58,6 +58,8 @@ pub struct LeadersMarks {
     pub log_start_offset: Offset,
     /// The time since the fetch was sent: the response may be this old.
     pub age_ms: i64,
+    /// Present if the partition is tiered.
+    pub tier: Option<TierMarks>,
 }
 
 impl<P, F: Clone> Replica<P, F> {
@@ -115,7 +117,8 @@ impl<P, F: Clone> Replica<P, F> {
     /// Whether it still follows whom it has asked, and ends where it has asked from (rule 68). Otherwise the answer must change
     /// nothing, neither by an append nor by a cut.
     pub fn is_as_asked(&self, (following, asked_from): (Following, Offset)) -> bool {
-        self.following() == Some(following) && self.log.log_end_offset() == asked_from
+        let is_own_epoch = || self.restartable_epoch() == Some(following.leader_epoch);
+        (self.following() == Some(following) || is_own_epoch()) && self.log.log_end_offset() == asked_from
     }
 
     /// Appends what a leader sent in answer to a fetch from an offset (rules 18, 68, 71), and takes over
@@ -159,6 +162,9 @@ impl<P, F: Clone> Replica<P, F> {
             self.bytes.append(self.log.log_end_offset(), appended.bytes);
         }
         self.raise_watermark(marks.high_watermark.min(self.log.log_end_offset()), woken);
+        if let Some(tier) = marks.tier {
+            self.take_tier_marks(tier);
+        }
         let start = marks.log_start_offset.min(self.high_watermark);
         if self.log.set_log_start_offset(start) {
             self.watches.notify(|_| Some(0), woken);

@@ -38,6 +38,8 @@ pub struct Leadership {
     pub min_in_sync: usize,
     /// Whether the leader was elected uncleanly and has not said yet that its log is durable.
     pub is_recovering: bool,
+    /// Whether the bucket may be ahead of the log, so that a new leader has to adopt the manifest before it serves.
+    pub awaits_manifest: bool,
 }
 
 impl Leadership {
@@ -55,6 +57,7 @@ impl Leadership {
             }],
             min_in_sync: 1,
             is_recovering: false,
+            awaits_manifest: false,
         }
     }
 }
@@ -191,6 +194,9 @@ pub(super) struct Leading {
     /// After a refusal: nothing is proposed until the host says so.
     pub(super) is_paused: bool,
     pub(super) recovery: Recovery,
+    pub(super) awaits_manifest: bool,
+    /// Where DeleteRecords wants a tiered log to start. The manifest moves first.
+    pub(super) delete_upto: Offset,
     pub(super) lag: LagMarks,
 }
 
@@ -215,6 +221,8 @@ impl Leading {
                 true => Recovery::ToSync,
                 false => Recovery::Done,
             },
+            awaits_manifest: leadership.awaits_manifest,
+            delete_upto: Offset::ZERO,
             lag: LagMarks::default(),
         };
         leading.update(leadership);
@@ -229,6 +237,7 @@ impl Leading {
         }
         self.in_sync = members.iter().filter(|member| member.in_sync).count();
         self.needed = leadership.min_in_sync.min(members.len());
+        self.awaits_manifest &= leadership.awaits_manifest;
         if !leadership.is_recovering {
             self.recovery = Recovery::Done;
         }
@@ -281,7 +290,7 @@ impl Leading {
 
     /// Whether the in-sync set should be another one, and nothing is under way.
     pub(super) fn wants_change(&self, ends: LogEnds) -> bool {
-        if self.is_paused || self.recovery == Recovery::ToSync {
+        if self.is_paused || self.awaits_manifest || self.recovery == Recovery::ToSync {
             return false;
         }
         match &self.proposed {

@@ -12,6 +12,7 @@ mod invariants;
 mod lag;
 mod leading;
 mod offsets;
+mod tiered;
 mod upkeep;
 mod watermark;
 
@@ -29,6 +30,7 @@ pub use invariants::Breach;
 pub use lag::lag_look_interval_ms;
 pub use leading::{InSyncProposal, Leadership, Member};
 pub use offsets::{FoundOffset, OffsetPlan, OffsetQuery};
+pub use tiered::{Bootstrap, TierLeader, TierLookup, TierMarks, TierRead};
 pub use upkeep::CutLoss;
 
 use super::error::LeaderRefusal;
@@ -116,6 +118,7 @@ impl<P, F: Clone> Replica<P, F> {
                     leading.forget_proposal();
                 }
                 leading.update(leadership);
+                self.recover();
             }
             _ => {
                 self.break_waits(ProduceOutcome::NotLeader, woken);
@@ -200,6 +203,7 @@ impl<P, F: Clone> Replica<P, F> {
         };
         check_epoch(asked, leading.leader_epoch)?;
         match leading.recovery {
+            _ if leading.awaits_manifest => Err(LeaderRefusal::Recovering),
             Recovery::ToSync => Err(LeaderRefusal::Recovering),
             Recovery::ToTell | Recovery::Done => Ok(leading),
         }
@@ -240,6 +244,7 @@ impl<P, F: Clone> Replica<P, F> {
     fn recover(&mut self) {
         if let Role::Leader(leading) = &mut self.role
             && leading.recovery == Recovery::ToSync
+            && !leading.awaits_manifest
             && self.log.synced_offset() >= leading.epoch_start
         {
             leading.recovery = Recovery::ToTell;

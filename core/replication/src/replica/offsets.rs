@@ -4,7 +4,7 @@ use model::{LeaderEpoch, Offset};
 use storage::{EpochEnd, LogReader, TimestampOffset};
 
 use super::super::error::{LeaderRefusal, OffsetsRefused};
-use super::{Isolation, Replica};
+use super::{Isolation, Replica, TierLookup};
 
 /// What ListOffsets looks for. Its numbers on the wire are those of Kafka; which version knows which is the handler's
 /// matter.
@@ -18,9 +18,9 @@ pub enum OffsetQuery {
     MaxTimestamp,
     /// -4: the first offset on local disks; without tiered storage the first of all (KIP-405).
     EarliestLocal,
-    /// -5: the last offset in tiered storage; there is none (KIP-1005).
+    /// -5: the last offset in tiered storage (KIP-1005).
     LatestTiered,
-    /// -6: the first offset that waits to be tiered; there is none (KIP-1023).
+    /// -6: the first offset that waits to be tiered (KIP-1023).
     EarliestPendingUpload,
     /// The first record of that time or later.
     Time(i64),
@@ -144,21 +144,38 @@ impl<P, F: Clone> Replica<P, F> {
 impl OffsetPlan {
     /// Finds the offset.
     pub fn find(self) -> Result<FoundOffset, OffsetsRefused> {
-        let found = match self.query {
-            OffsetQuery::LatestTiered | OffsetQuery::EarliestPendingUpload => return Ok(FoundOffset::NONE),
-            OffsetQuery::Earliest | OffsetQuery::EarliestLocal => {
-                let start = self.log.log_start_offset();
-                return Ok(FoundOffset::named(start, self.log.epoch_of(start)));
+        let (earliest, local_start) = (self.log.earliest_offset(), self.log.log_start_offset());
+        let named = |offset| Ok(FoundOffset::named(offset, self.log.epoch_of(offset)));
+        let found = match (self.query, self.log.tiered_end()) {
+            (OffsetQuery::Earliest, _) => return named(earliest),
+            (OffsetQuery::EarliestLocal, _) => return named(local_start),
+            (OffsetQuery::LatestTiered, Some(end)) if end > earliest => return named(Offset(end.0 - 1)),
+            // A tiered end below the local start is not known yet.
+            (OffsetQuery::EarliestPendingUpload, Some(end)) if end.max(earliest) >= local_start => {
+                return named(end.max(earliest));
             }
-            OffsetQuery::Latest if self.is_behind => return Err(OffsetsRefused::NotAvailable),
-            OffsetQuery::Latest => return Ok(FoundOffset::named(self.readable, Some(self.leader_epoch))),
-            OffsetQuery::MaxTimestamp => self.log.offset_of_max_timestamp()?,
-            OffsetQuery::Time(timestamp) => self.log.offset_by_timestamp(timestamp)?,
+            (OffsetQuery::LatestTiered | OffsetQuery::EarliestPendingUpload, _) => {
+                return Ok(FoundOffset::NONE);
+            }
+            (OffsetQuery::Latest, _) if self.is_behind => return Err(OffsetsRefused::NotAvailable),
+            (OffsetQuery::Latest, _) => {
+                return Ok(FoundOffset::named(self.readable, Some(self.leader_epoch)));
+            }
+            (OffsetQuery::MaxTimestamp, _) => self.log.offset_of_max_timestamp()?,
+            (OffsetQuery::Time(timestamp), _) => self.log.offset_by_timestamp(timestamp)?,
         };
-        match found {
-            Some(found) if found.offset < self.readable => Ok(found.into()),
-            _ if self.is_behind => Err(OffsetsRefused::NotAvailable),
-            _ => Ok(FoundOffset::NONE),
+        let local = match found {
+            Some(found) if found.offset < self.readable => Some(found.into()),
+            _ => (!self.is_behind).then_some(FoundOffset::NONE),
+        };
+        if earliest < local_start {
+            return Err(OffsetsRefused::InTier(Box::new(TierLookup {
+                query: self.query,
+                offsets: earliest..local_start,
+                leader_epoch: self.leader_epoch,
+                local,
+            })));
         }
+        local.ok_or(OffsetsRefused::NotAvailable)
     }
 }

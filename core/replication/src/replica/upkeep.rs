@@ -32,9 +32,9 @@ impl<P, F: Clone> Replica<P, F> {
     /// the number of segments, whose files wait for [`Replica::take_deleted`]. Goes by the ages that
     /// [`storage::LogReader::learn_ages`] has read.
     pub fn delete_old_segments(&mut self, now_ms: i64, woken: &mut Vec<Woken<P, F>>) -> io::Result<usize> {
-        let start_before = self.log.log_start_offset();
+        let start_before = self.log.earliest_offset();
         let deleted = self.log.delete_old_segments(now_ms, self.high_watermark)?;
-        if self.log.log_start_offset() != start_before {
+        if self.log.earliest_offset() != start_before {
             self.watches.notify(|_| Some(0), woken);
         }
         Ok(deleted)
@@ -123,7 +123,7 @@ impl<P, F: Clone> Replica<P, F> {
         Ok(restarted?)
     }
 
-    fn was_cut(&mut self, woken: &mut Vec<Woken<P, F>>) {
+    pub(super) fn was_cut(&mut self, woken: &mut Vec<Woken<P, F>>) {
         let (start, end) = (self.log.log_start_offset(), self.log.log_end_offset());
         self.high_watermark = self.high_watermark.min(end).max(start);
         self.bytes = AppendedBytes::default();
@@ -131,8 +131,9 @@ impl<P, F: Clone> Replica<P, F> {
     }
 
     /// What a leader has appended is its to keep.
-    fn check_cuttable(&self) -> Result<(), CutRefused> {
+    pub(super) fn check_cuttable(&self) -> Result<(), CutRefused> {
         match self.role {
+            Role::Leader(_) if self.restartable_epoch().is_some() => Ok(()),
             Role::Leader(_) => Err(CutRefused::Leads),
             Role::Idle | Role::Follower(_) => Ok(()),
             Role::Offline => Err(CutRefused::Offline),

@@ -122,6 +122,8 @@ pub struct PartitionOutcome {
     pub high_watermark: Offset,
     /// The first offset.
     pub log_start_offset: Offset,
+    /// For a tiered partition, how far the bucket covers the log.
+    pub tiered_end: Offset,
     /// Whether the answer must be given whatever the offsets are: an error, a diverging epoch.
     pub remarkable: bool,
 }
@@ -138,7 +140,7 @@ struct Slot<K> {
     key: K,
     fetch: PartitionFetch,
     /// The offsets the client was told last; `None` when it was told an error, or nothing yet.
-    told: Option<(Offset, Offset)>,
+    told: Option<[Offset; 3]>,
     /// Its turn; `None` while it is left alone.
     turn: Option<u64>,
 }
@@ -278,7 +280,11 @@ impl<K: Ord + Clone> Session<K> {
         let Some(slot) = self.slots.get_mut(&id) else {
             return false;
         };
-        let offsets = (outcome.high_watermark, outcome.log_start_offset);
+        let offsets = [
+            outcome.high_watermark,
+            outcome.log_start_offset,
+            outcome.tiered_end,
+        ];
         let must_tell = outcome.bytes > 0 || outcome.remarkable || slot.told != Some(offsets);
         // An error is told again as long as it lasts, and the offsets once it is over.
         slot.told = (!outcome.remarkable).then_some(offsets);

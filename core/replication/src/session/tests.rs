@@ -15,6 +15,7 @@ fn fetch(offset: i64) -> PartitionFetch {
 
 fn outcome(bytes: usize, high_watermark: i64) -> PartitionOutcome {
     PartitionOutcome {
+        tiered_end: Offset::NONE,
         bytes,
         caught_up: true,
         high_watermark: Offset(high_watermark),
@@ -24,6 +25,7 @@ fn outcome(bytes: usize, high_watermark: i64) -> PartitionOutcome {
 }
 
 const ERROR: PartitionOutcome = PartitionOutcome {
+    tiered_end: Offset::NONE,
     bytes: 0,
     caught_up: false,
     high_watermark: Offset(-1),

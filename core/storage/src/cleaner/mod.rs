@@ -8,6 +8,7 @@
 //! [`Log::to_clean`]: crate::Log::to_clean
 //! [`Log::take_cleaned`]: crate::Log::take_cleaned
 
+mod batches;
 mod dirt;
 mod filter;
 mod groups;
@@ -31,6 +32,7 @@ use wire::records::BatchHeader;
 
 use crate::log::{Exchange, LogToClean, ReadError};
 use crate::segment::{Segment, remove_unfinished};
+pub use batches::BatchCleaner;
 pub use dirt::Dirt;
 use filter::{Fate, Filter, Position};
 use key_hash::KeyHasher;

@@ -38,6 +38,14 @@ impl Transactions {
             .extend(aborted.into_iter().map(|entry| (entry.first_offset, entry)));
     }
 
+    /// The same for a segment that lists all that overlap it. A restored log lacks the markers of the others.
+    pub(super) fn expect_only(&mut self, aborted: &[AbortedTransaction]) {
+        self.ahead = aborted.iter().map(|it| (it.first_offset, *it)).collect();
+        let ahead = &mut self.ahead;
+        self.aborted
+            .retain(|_, (it, _)| ahead.remove(&it.first_offset).is_some());
+    }
+
     fn reach(&mut self, offset: Offset) {
         while let Some(entry) = self.ahead.first_entry()
             && *entry.key() <= offset

@@ -57,6 +57,13 @@ pub struct JudgedBatches {
 }
 
 impl JudgedBatches {
+    /// Whether all are transaction markers.
+    pub fn are_markers(&self) -> bool {
+        self.batches
+            .iter()
+            .all(|it| it.batch.header().attributes.is_control())
+    }
+
     /// Judges what a client or a coordinator sent (rules 3 to 15).
     pub fn judge(
         records: &Bytes,

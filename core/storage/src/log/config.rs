@@ -1,5 +1,6 @@
 //! What a log is told about its partition: the typed part of a topic's configuration that governs storage.
 
+use super::TierConfig;
 use crate::segment::IndexLimits;
 use wire::records::{Compression, DecompressionLimit, TimestampType};
 
@@ -52,6 +53,8 @@ pub struct LogConfig {
     pub producer_id_expiration_ms: i64,
     /// A segment gets a resume point from this size on, and another when it has grown by as much; no key sets it.
     pub resume_bytes: u64,
+    /// Present if the log is tiered.
+    pub tier: Option<TierConfig>,
 }
 
 impl Default for LogConfig {
@@ -85,6 +88,7 @@ impl Default for LogConfig {
             decompression_limit: DecompressionLimit::default(),
             producer_id_expiration_ms: DAY_MS,
             resume_bytes: 256 << 10,
+            tier: None,
         }
     }
 }

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use model::{Offset, TopicPartition};
 
-use super::{Log, ReadError, Unsynced};
+use super::{Log, ReadError, RemoteState, Unsynced};
 use crate::journal::{Journal, JournalKey};
 
 /// A log that is to be cut; see the module.
@@ -81,12 +81,36 @@ impl Log {
         offset: Offset,
         now_ms: i64,
     ) -> Result<(), ReadError> {
-        self.take_ticket(&ticket)?;
-        if ticket.offset() > self.log_start_offset() {
-            return Err(io::Error::other("a full truncation must start at the log start offset").into());
-        }
-        self.clear_leftovers()?;
+        self.take_full_ticket(&ticket)?;
         Ok(self.truncate_fully_and_start_at(offset, now_ms)?)
+    }
+
+    /// The same for a tiered log, which keeps its start and gets the epochs and producers of the remote records.
+    pub fn resume_at(
+        &mut self,
+        ticket: CutTicket<'_>,
+        state: &RemoteState,
+        now_ms: i64,
+    ) -> Result<(), ReadError> {
+        // A bad snapshot is refused while the log is whole.
+        state
+            .decode_producers(now_ms, 0)
+            .map_err(|error| ReadError::Unreadable {
+                segment: state.offset,
+                error,
+            })?;
+        self.take_full_ticket(&ticket)?;
+        Ok(self.truncate_fully_and_resume(state.clone(), now_ms)?)
+    }
+
+    fn take_full_ticket(&mut self, ticket: &CutTicket<'_>) -> io::Result<()> {
+        self.take_ticket(ticket)?;
+        if ticket.offset() > self.log_start_offset() {
+            return Err(io::Error::other(
+                "a full truncation must start at the log start offset",
+            ));
+        }
+        self.clear_leftovers()
     }
 
     /// Takes note of what was done for a ticket, if it is one for this log.

@@ -18,6 +18,7 @@ mod open;
 mod outline;
 mod reader;
 mod recovery;
+mod remote;
 mod replay;
 mod resume;
 mod retention;
@@ -57,6 +58,7 @@ pub use durability::Unsynced;
 pub use open::{Inspected, Known, LogCheckpoint, LogPlace, RecoveryReport};
 pub use outline::{BatchOutline, LogOutline};
 pub use reader::{FirstBatch, LogReader, Read, TimestampOffset};
+pub use remote::{LogToTier, PendingSegment, RemoteState, TierConfig, TierMode};
 pub use resume::StagedResumePoint;
 pub use retention::DeletedSegments;
 use retention::Retired;
@@ -136,7 +138,12 @@ impl Log {
     /// Another configuration from now on.
     pub fn set_config(&mut self, config: Arc<LogConfig>) {
         self.view.limit = config.decompression_limit;
+        let generation = |config: &LogConfig| config.tier.map(|tier| tier.generation);
+        let is_other_tier = generation(&config) != generation(&self.config);
         self.config = config;
+        if is_other_tier {
+            self.reset_remote();
+        }
     }
 
     /// The log as it is now, to read without holding it.
@@ -157,7 +164,7 @@ impl Log {
 
     /// What the checkpoint of log starts may say.
     pub fn start_to_note(&self) -> Offset {
-        self.before_cut(self.view.log_start_offset)
+        self.before_cut(self.view.earliest_offset())
     }
 
     /// An offset, or the announced truncation if that is lower. No checkpoint may say more.

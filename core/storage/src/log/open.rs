@@ -9,6 +9,7 @@ use model::{Offset, TopicPartition, Uuid};
 use super::cleaned::Gate;
 use super::durability::Durability;
 use super::recovery::Opening;
+use super::remote::RemoteRange;
 use super::{Log, LogConfig, LogReader, OpenError, Shutdown, WriteState};
 use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::journal::JournalRows;
@@ -140,6 +141,7 @@ impl Log {
             epochs: Arc::new(epochs),
             log_start_offset: Offset::ZERO,
             log_end_offset: Offset::ZERO,
+            remote: config.tier.map(|_| RemoteRange::starting_at(Offset::ZERO)),
             limit: config.decompression_limit,
             truncations: 0,
         };

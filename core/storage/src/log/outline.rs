@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use model::{Offset, ProducerId};
 use wire::{FileRange, FileSource, Records, Segment as WireSegment};
 
 use super::{AbortedTransaction, FirstBatch, LogReader, ReadError};
-use crate::segment::{Scanned, Scanner, Step};
+use crate::segment::{Scanned, Scanner, Step, parse_entry};
 
 /// A batch, as its header describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +50,45 @@ pub struct LogOutline {
     file: Option<Arc<dyn FileSource>>,
 }
 
+/// Batches in memory.
+#[derive(Debug)]
+struct InMemory(Bytes);
+
+impl FileSource for InMemory {
+    fn descriptor(&self) -> Option<std::os::fd::BorrowedFd<'_>> {
+        None
+    }
+
+    fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> std::io::Result<()> {
+        let from = usize::try_from(position).unwrap_or(usize::MAX);
+        let bytes = self.0.get(from..from.saturating_add(buffer.len()));
+        buffer.copy_from_slice(bytes.ok_or(std::io::ErrorKind::UnexpectedEof)?);
+        Ok(())
+    }
+}
+
 impl LogOutline {
+    /// The outline of batches that were read from the bucket, up to the one that reaches the end of `wanted`.
+    pub fn of_remote(bytes: Bytes, wanted: Range<Offset>) -> LogOutline {
+        let (mut batches, mut position, mut reached) = (Vec::new(), 0, wanted.start);
+        while let Some(rest) = bytes
+            .get(position..)
+            .filter(|_| batches.is_empty() || reached < wanted.end)
+            && let Ok(entry) = parse_entry(rest, position as u64, rest.len() as u64)
+        {
+            batches.push(BatchOutline::of(&entry, reached));
+            (position, reached) = (
+                usize::try_from(entry.end()).unwrap_or(usize::MAX),
+                entry.next_offset(),
+            );
+        }
+        LogOutline {
+            is_final: !batches.is_empty(),
+            batches,
+            file: Some(Arc::new(InMemory(bytes))),
+        }
+    }
+
     /// The bytes of all batches.
     pub fn bytes(&self) -> u64 {
         let ends = self.batches.first().zip(self.batches.last());

@@ -7,6 +7,7 @@ use model::{LeaderEpoch, Offset};
 use wire::records::{Batch, DecompressionLimit, Entry, RecordError};
 use wire::{FileRange, FileSource, Records, Segment as WireSegment};
 
+use super::remote::RemoteRange;
 use super::{AbortedTransaction, EpochEnd, ReadError};
 use crate::epochs::{EpochStart, LeaderEpochs};
 use crate::segment::{Placed, Scanned, Segment, load};
@@ -52,13 +53,14 @@ pub struct LogReader {
     pub(super) epochs: Arc<LeaderEpochs>,
     pub(super) log_start_offset: Offset,
     pub(super) log_end_offset: Offset,
+    pub(super) remote: Option<RemoteRange>,
     pub(super) limit: DecompressionLimit,
     /// How often the log was truncated since it was opened.
     pub(super) truncations: u64,
 }
 
 impl LogReader {
-    /// The first offset.
+    /// The first local offset; see [`LogReader::earliest_offset`].
     pub fn log_start_offset(&self) -> Offset {
         self.log_start_offset
     }

@@ -15,6 +15,7 @@ use planted::Plant;
 use super::cleaned::Gate;
 use super::durability::Durability;
 use super::open::{Inspected, LogCheckpoint, LogPlace, RecoveryReport};
+use super::remote::RemoteRange;
 use super::replay::{ProducersAt, Rebuild, Replay, drop_snapshots, drop_snapshots_above};
 use super::resume::{RESUME_FILE, decode_point};
 use super::{Log, LogConfig, LogReader, ReadError, Shutdown, WriteState};
@@ -370,6 +371,7 @@ impl Opening {
         if let (Some(start), Some(base)) = (epochs, segments)
             && start < base
             && !self.may_have_gaps(base)
+            && self.config.tier.is_none()
         {
             self.report.missing.push(format!(
                 "the log start offset was {start}, but the first segment starts at offset {base}"
@@ -564,6 +566,28 @@ impl Opening {
         Ok(())
     }
 
+    /// What is durable of the opened log.
+    fn durability(&mut self, checkpoint: LogCheckpoint) -> Durability {
+        let synced = match checkpoint.shutdown {
+            Shutdown::Clean if self.report.recovered_segments == 0 => self.log_end_offset,
+            _ => checkpoint.recovery_point.min(self.log_end_offset),
+        };
+        let end = self
+            .segments
+            .last()
+            .map(|active| (active.base_offset(), active.size()));
+        let mut durability = Durability::new(synced, end.filter(|_| synced == self.log_end_offset));
+        // After an unclean end not even the names that are there are known to be durable.
+        if !self.files.is_empty() || checkpoint.shutdown == Shutdown::Unclean && !self.are_names_synced {
+            durability.add(std::mem::take(&mut self.files));
+        }
+        durability.found_snapshot(self.producers.snapshot_offset);
+        if self.epochs_changed {
+            durability.epochs_changed();
+        }
+        durability
+    }
+
     /// Puts the log together.
     pub(super) fn finish(
         mut self,
@@ -595,25 +619,17 @@ impl Opening {
         }
         self.drop_idle_snapshots()?;
         self.epochs_changed |= self.epochs.recovered_end(self.log_end_offset);
-        self.epochs_changed |= self.epochs.truncate_start(log_start_offset);
-        let synced = match checkpoint.shutdown {
-            Shutdown::Clean if self.report.recovered_segments == 0 => self.log_end_offset,
-            _ => checkpoint.recovery_point.min(self.log_end_offset),
-        };
-        let end = self
-            .segments
-            .last()
-            .map(|active| (active.base_offset(), active.size()));
-        let mut durability = Durability::new(synced, end.filter(|_| synced == self.log_end_offset));
+        // The first local segment says nothing about where a tiered log starts.
+        let remote = self
+            .config
+            .tier
+            .filter(|_| !Plant::TierStartsLocally.is_planted());
+        let earliest = remote.map_or(log_start_offset, |_| {
+            checkpoint.log_start_offset.min(log_start_offset)
+        });
+        self.epochs_changed |= self.epochs.truncate_start(earliest);
+        let durability = self.durability(checkpoint);
         let snapshot_offset = self.producers.snapshot_offset;
-        // After an unclean end not even the names that are there are known to be durable.
-        if !self.files.is_empty() || checkpoint.shutdown == Shutdown::Unclean && !self.are_names_synced {
-            durability.add(std::mem::take(&mut self.files));
-        }
-        durability.found_snapshot(snapshot_offset);
-        if self.epochs_changed {
-            durability.epochs_changed();
-        }
         let mut producers = self.producers.state;
         producers.truncate_start(log_start_offset);
         let view = LogReader {
@@ -621,6 +637,7 @@ impl Opening {
             epochs: Arc::new(self.epochs),
             log_start_offset,
             log_end_offset: self.log_end_offset,
+            remote: self.config.tier.map(|_| RemoteRange::starting_at(earliest)),
             limit: self.config.decompression_limit,
             truncations: 0,
         };

@@ -27,6 +27,7 @@ pub(super) struct ProducersAt {
 }
 
 /// What there is to build the state from.
+#[derive(Clone, Debug)]
 pub(super) struct Replay {
     pub(super) disk: Arc<dyn Disk>,
     pub(super) dir: Arc<Path>,

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use model::Offset;
 
 use super::replay::drop_old_snapshots;
-use super::{AppendError, Log, ReadError};
+use super::{AppendError, Log, ReadError, WriteState};
 use crate::segment::{Segment, SegmentFiles, is_leap};
 use disk::{Disk, Shortage};
 
@@ -143,16 +143,23 @@ impl Log {
     /// Moves the start up (rule 38); an offset that is not above it, or one above the end, changes nothing. Whether it
     /// moved. The caller keeps it at or below the high watermark, and writes the checkpoint.
     pub fn set_log_start_offset(&mut self, offset: Offset) -> bool {
-        if offset <= self.view.log_start_offset || offset > self.view.log_end_offset {
+        if offset <= self.view.earliest_offset() || offset > self.view.log_end_offset {
             return false;
         }
-        self.view.log_start_offset = offset;
+        if let Some(remote) = &mut self.view.remote {
+            remote.start = offset;
+        }
+        self.raise_local_start(offset);
         // Its file follows; opening cuts it as this does.
         if Arc::make_mut(&mut self.view.epochs).truncate_start(offset) {
             self.durability.epochs_changed();
         }
-        self.producers.truncate_start(offset);
         true
+    }
+
+    fn raise_local_start(&mut self, offset: Offset) {
+        self.view.log_start_offset = self.view.log_start_offset.max(offset);
+        self.producers.truncate_start(offset);
     }
 
     /// Retention by time, size and log start (rule 122): takes whole segments below the high watermark out of the log.
@@ -161,6 +168,16 @@ impl Log {
     /// Nothing is read: a segment whose age is not known stays. [`LogReader::learn_ages`](super::LogReader::learn_ages) comes
     /// first, without the log's lock.
     pub fn delete_old_segments(&mut self, now_ms: i64, high_watermark: Offset) -> io::Result<usize> {
+        if self.is_due_for_upload(now_ms, high_watermark) && self.state == WriteState::Sound {
+            self.clear_leftovers()?;
+            self.roll_to(self.view.log_end_offset, now_ms).or_else(|error| {
+                match Shortage::behind(&error) {
+                    // The older segments may make room.
+                    Some(_) => Ok(()),
+                    None => Err(error),
+                }
+            })?;
+        }
         // A cleaner that is at it is not waited for: there is a next time.
         if self.count_old(now_ms, high_watermark) == 0 || !self.try_end_cleaning() {
             return Ok(0);
@@ -185,7 +202,10 @@ impl Log {
             after_change,
         }));
         if let Some(first) = self.view.segments.first().map(|segment| segment.base_offset()) {
-            self.set_log_start_offset(first);
+            match self.view.remote {
+                Some(_) => self.raise_local_start(first),
+                None => drop(self.set_log_start_offset(first)),
+            }
         }
         Ok(count)
     }
@@ -193,11 +213,23 @@ impl Log {
     /// How many of the oldest segments may go.
     fn count_old(&self, now_ms: i64, high_watermark: Offset) -> usize {
         let below = self.count_below_start();
-        if !self.config.cleanup.delete {
-            return below;
-        }
-        let expired = self.count_expired(now_ms, high_watermark);
-        below.max(expired).max(self.count_beyond_size(high_watermark))
+        let limits = (self.config.retention_ms, self.config.retention_bytes);
+        below.max(match &self.config.tier {
+            Some(tier) => self.count_released(tier, now_ms, high_watermark),
+            None if self.config.cleanup.delete => self.count_beyond(limits, now_ms, high_watermark),
+            None => 0,
+        })
+    }
+
+    /// How many of the oldest segments below `upto` exceed a retention time or size.
+    pub(super) fn count_beyond(
+        &self,
+        (ms, bytes): (Option<i64>, Option<u64>),
+        now_ms: i64,
+        upto: Offset,
+    ) -> usize {
+        let expired = ms.map_or(0, |ms| self.count_expired(ms, now_ms, upto));
+        expired.max(bytes.map_or(0, |bytes| self.count_beyond_size(bytes, upto)))
     }
 
     /// How many of the oldest segments fit `goes` and are below the high watermark. An empty one goes with the next that holds
@@ -219,20 +251,14 @@ impl Log {
             .count()
     }
 
-    fn count_expired(&self, now_ms: i64, high_watermark: Offset) -> usize {
-        let Some(retention_ms) = self.config.retention_ms else {
-            return 0;
-        };
+    fn count_expired(&self, retention_ms: i64, now_ms: i64, high_watermark: Offset) -> usize {
         self.count_while(high_watermark, |segment| {
             let date = segment.known_date();
             date.is_some_and(|date| now_ms.saturating_sub(date) > retention_ms)
         })
     }
 
-    fn count_beyond_size(&self, high_watermark: Offset) -> usize {
-        let Some(retention_bytes) = self.config.retention_bytes else {
-            return 0;
-        };
+    fn count_beyond_size(&self, retention_bytes: u64, high_watermark: Offset) -> usize {
         let mut beyond = self.size().saturating_sub(retention_bytes);
         self.count_while(high_watermark, |segment| {
             let goes = segment.size() <= beyond;

@@ -10,10 +10,11 @@ use model::Offset;
 use planted::Plant;
 
 use super::recovery::remove_segments;
+use super::remote::{RemoteRange, RemoteState};
 use super::replay::{Rebuild, Replay, drop_snapshots_above};
 use super::{Log, ReadError};
 use crate::producers::Producers;
-use crate::segment::{Checksums, RecoverHow, Segment};
+use crate::segment::{Checksums, RecoverHow, Segment, SegmentFiles};
 use disk::Shortage;
 
 /// A cut that has begun.
@@ -29,7 +30,7 @@ enum Rest {
     /// These segments go, and what the last that stays has from a position on.
     End { newer: Vec<Arc<Segment>>, position: u64 },
     /// Everything goes; the log starts again at an offset.
-    Everything(Offset),
+    Everything(Arc<RemoteState>),
 }
 
 impl Log {
@@ -54,8 +55,18 @@ impl Log {
 
     /// Removes everything; the log starts again at `offset`.
     pub(super) fn truncate_fully_and_start_at(&mut self, offset: Offset, now_ms: i64) -> io::Result<()> {
+        let state = RemoteState {
+            log_start_offset: offset,
+            offset,
+            ..RemoteState::default()
+        };
+        self.truncate_fully_and_resume(state, now_ms)
+    }
+
+    /// Removes everything; the log starts again behind remote records.
+    pub(super) fn truncate_fully_and_resume(&mut self, state: RemoteState, now_ms: i64) -> io::Result<()> {
         self.end_cleaning()?;
-        let rest = Rest::Everything(offset);
+        let rest = Rest::Everything(Arc::new(state));
         self.unfinished = Some(Unfinished { rest, now_ms });
         self.finish_cut()
     }
@@ -77,6 +88,9 @@ impl Log {
         let newer = Arc::make_mut(&mut self.view.segments).split_off(kept);
         self.view.log_end_offset = end;
         self.view.log_start_offset = self.view.log_start_offset.min(end);
+        if let Some(remote) = &mut self.view.remote {
+            (remote.start, remote.end) = (remote.start.min(end), remote.end.min(end));
+        }
         self.durability.truncated(end);
         let rest = Rest::End { newer, position };
         self.unfinished = Some(Unfinished { rest, now_ms });
@@ -130,7 +144,7 @@ impl Log {
         };
         let finished = match rest {
             Rest::End { newer, position } => self.remove_end(&newer, position, now_ms),
-            Rest::Everything(offset) => self.remove_everything(offset, now_ms),
+            Rest::Everything(state) => self.remove_everything(&state, now_ms),
         };
         match &finished {
             Ok(()) => self.unfinished = None,
@@ -169,6 +183,18 @@ impl Log {
         Ok(())
     }
 
+    pub(super) fn replay_at(&self, now_ms: i64) -> Replay {
+        Replay {
+            disk: Arc::clone(&self.place.disk),
+            dir: Arc::clone(&self.dir),
+            segments: self.view.segments.to_vec(),
+            taken: self.durability.snapshots(),
+            window: crate::producers::dedupe_window(),
+            now_ms,
+            expiration_ms: self.config.producer_id_expiration_ms,
+        }
+    }
+
     /// Reads the segment that is the last now: its indexes and the producers follow from what is in it.
     fn reindex(&mut self, segment: &Segment, now_ms: i64) -> Result<(), ReadError> {
         let how = RecoverHow {
@@ -179,15 +205,7 @@ impl Log {
             doubted_from: None,
             is_synced: false,
         };
-        let replay = Replay {
-            disk: Arc::clone(&self.place.disk),
-            dir: Arc::clone(&self.dir),
-            segments: self.view.segments.to_vec(),
-            taken: self.durability.snapshots(),
-            window: crate::producers::dedupe_window(),
-            now_ms,
-            expiration_ms: self.config.producer_id_expiration_ms,
-        };
+        let replay = self.replay_at(now_ms);
         let end = self.view.log_end_offset;
         let mut rebuild = Rebuild::new(replay, None, segment.base_offset(), end)?;
         let recovered =
@@ -207,8 +225,10 @@ impl Log {
         Ok(())
     }
 
-    fn remove_everything(&mut self, offset: Offset, now_ms: i64) -> io::Result<()> {
-        let disk = Arc::clone(&self.place.disk);
+    fn remove_everything(&mut self, state: &RemoteState, now_ms: i64) -> io::Result<()> {
+        let (disk, offset) = (Arc::clone(&self.place.disk), state.offset);
+        let producers = state.decode_producers(now_ms, self.config.producer_id_expiration_ms)?;
+        let snapshot_offset = (producers != Producers::default()).then_some(offset);
         self.durability.truncated(offset);
         self.remove_resume_points()?;
         // Those too that left the log and still have their files: the new segment may take their names.
@@ -222,6 +242,13 @@ impl Log {
         drop_snapshots_above(&*disk, &self.place.dir, Offset::NONE)?;
         let mut epochs = (*self.view.epochs).clone();
         epochs.clear();
+        for epoch in state.epochs.iter().filter(|it| it.start_offset < offset) {
+            epochs.note(epoch.leader_epoch, epoch.start_offset);
+        }
+        // Before the segment: without one, recovery drops both.
+        if snapshot_offset.is_some() {
+            disk.replace(&SegmentFiles::new(&self.dir, offset).snapshot(), &state.producers)?;
+        }
         epochs.store(&*disk)?;
         let segment = Segment::create(&disk, &self.dir, offset, self.config.index_limits(), now_ms)?;
         segment.log_file()?.sync_data()?;
@@ -232,8 +259,10 @@ impl Log {
         self.view.epochs = Arc::new(epochs);
         self.view.log_start_offset = offset;
         self.view.log_end_offset = offset;
-        self.producers = Producers::default();
-        self.snapshot_offset = None;
+        let remote = RemoteRange::starting_at(state.log_start_offset.min(offset));
+        self.view.remote = self.view.remote.map(|_| remote);
+        self.durability.found_snapshot(snapshot_offset);
+        (self.producers, self.snapshot_offset) = (producers, snapshot_offset);
         Ok(())
     }
 }

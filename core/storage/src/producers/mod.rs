@@ -279,6 +279,15 @@ impl Producers {
         });
     }
 
+    /// Forgets which transactions are open.
+    pub(crate) fn close_transactions(&mut self) {
+        for id in std::mem::take(&mut self.open).into_values() {
+            if let Some(entry) = self.entries.get_mut(&id) {
+                entry.transaction_start = None;
+            }
+        }
+    }
+
     /// Forgets transactions below the start of the log: their records are gone.
     pub(crate) fn truncate_start(&mut self, log_start_offset: Offset) {
         self.ended.retain(|_, last| *last >= log_start_offset);

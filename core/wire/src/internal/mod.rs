@@ -23,6 +23,7 @@ pub mod share_state;
 pub mod snapshot;
 pub mod streams;
 pub mod streams_groups;
+pub mod tiered;
 pub mod transactions;
 
 /// A message's bytes behind two bytes of version.

@@ -39,6 +39,9 @@ pub struct DescribeLogDirsResponse {
     /// Ours alone: what the balancer does, in words; empty where another broker balances.
     #[wire(versions = "2+", tag = 1002)]
     pub balancer_state: Str,
+    /// Gracchus only: the first errors of the broker's tiered storage.
+    #[wire(versions = "2+", tag = 1003)]
+    pub remote_errors: Vec<Str>,
 }
 
 /// An element of [`DescribeLogDirsResponse::results`].
@@ -72,4 +75,10 @@ pub struct DescribeLogDirsPartition {
     pub partition_size: i64,
     pub offset_lag: i64,
     pub is_future_key: bool,
+    /// Gracchus only, from the leader of a tiered partition: the size in the bucket.
+    #[wire(versions = "2+", tag = 1000, default = -1)]
+    pub remote_size: i64,
+    /// Gracchus only: the size of the sealed segments that wait to be uploaded.
+    #[wire(versions = "2+", tag = 1001, default = -1)]
+    pub upload_lag_bytes: i64,
 }

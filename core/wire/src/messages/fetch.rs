@@ -129,6 +129,18 @@ pub struct PartitionData {
     #[wire(versions = "11+", default = -1)]
     pub preferred_read_replica: i32,
     pub records: Option<Records>,
+    /// Gracchus only, for the followers of a tiered partition: at most one element.
+    #[wire(versions = "12+", tag = 1000)]
+    pub tier: Vec<PartitionTier>,
+}
+
+/// An element of [`PartitionData::tier`]. With OFFSET_MOVED_TO_TIERED_STORAGE the follower starts again at `end_offset`.
+#[derive(Fields, Clone, Debug, PartialEq)]
+pub struct PartitionTier {
+    pub generation: i64,
+    pub end_offset: i64,
+    pub epochs: Vec<crate::internal::tiered::TierEpoch>,
+    pub producers: bytes::Bytes,
 }
 
 /// The value of [`PartitionData::diverging_epoch`].

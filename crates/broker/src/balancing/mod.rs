@@ -70,7 +70,7 @@ impl Balancing {
 }
 
 /// Whether this broker balances: of those of ours that serve it has the lowest id.
-fn is_chosen(node: &Node, image: &Image) -> bool {
+pub(crate) fn is_chosen(node: &Node, image: &Image) -> bool {
     let brokers = image.cluster.brokers();
     let able = brokers.filter(|broker| broker.is_active() && broker.tells_durable_end());
     able.map(|broker| broker.id).min() == Some(node.config.node_id)

@@ -9,6 +9,7 @@ use broker_config::storage_dirs::OpenedDir;
 use model::BrokerEpoch;
 
 use crate::balancing::Balancing;
+use crate::bucket_upkeep::BucketUpkeep;
 use crate::lifecycle::HeartbeatThread;
 
 /// What a stop does with the partitions' logs.
@@ -26,6 +27,7 @@ pub(crate) struct Parts {
     pub(super) controller: ControllerThread,
     pub(super) lifecycle: Option<HeartbeatThread>,
     pub(super) balancing: Option<Balancing>,
+    pub(super) bucket_upkeep: Option<BucketUpkeep>,
     pub(crate) broker_epoch: BrokerEpoch,
     /// The directories whose `meta.properties` have no ids yet.
     pub(super) nameless: Vec<OpenedDir>,
@@ -36,6 +38,9 @@ impl Parts {
     pub(super) fn leave(&mut self) {
         if let Some(balancing) = self.balancing.take() {
             balancing.stop();
+        }
+        if let Some(upkeep) = self.bucket_upkeep.take() {
+            upkeep.stop();
         }
         if let Some(lifecycle) = self.lifecycle.take() {
             lifecycle.leave(&self.node.config.sessions);

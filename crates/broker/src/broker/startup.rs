@@ -28,12 +28,15 @@ use metadata::{Delta, Image};
 use model::{BrokerEpoch, Uuid};
 use scopeguard::{ScopeGuard, guard};
 use storage::Disk;
+use tiering::Bucket;
 use wire::messages::allocate_producer_ids::AllocateProducerIdsRequest;
 use wire::messages::broker_registration::BrokerRegistrationRequest;
+use wire::messages::controller_registration::ControllerRegistrationRequest;
 
 use super::parts::Parts;
 use crate::after_recovery;
 use crate::balancing::Balancing;
+use crate::bucket_upkeep::{self, BucketUpkeep};
 use crate::lifecycle::{
     HeartbeatThread, QUESTION, load_in_time, register, register_controller, wait_for_quorum,
 };
@@ -103,6 +106,7 @@ impl Opened {
                 controller,
                 lifecycle: None,
                 balancing: None,
+                bucket_upkeep: None,
                 broker_epoch: BrokerEpoch(-1),
                 nameless: dirs.nameless(),
             },
@@ -128,6 +132,7 @@ impl Opened {
             return Ok(());
         }
         let image = wait_for_quorum(&node)?;
+        let bucket = bucket_upkeep::open(&node, &image)?;
         let replicas = self.open_replicas(&image)?;
         let (config, halt) = (&node.config, &node.halt);
         let catalog = NodeCatalog::new(node.metadata.clone(), node.running.clone());
@@ -177,8 +182,21 @@ impl Opened {
             halt,
         )?;
         node.share_partitions().start(arrivals, halt)?;
+        self.serve(listeners, (epoch, registration), me, bucket)
+    }
+
+    /// Takes up its roles, and starts what a serving broker does in the background.
+    fn serve(
+        &mut self,
+        listeners: Listeners,
+        (epoch, registration): (BrokerEpoch, BrokerRegistrationRequest),
+        me: Option<ControllerRegistrationRequest>,
+        bucket: Option<[Arc<dyn Bucket>; 2]>,
+    ) -> Result<(), StartError> {
+        let node = self.node.clone();
         // The thread that acts ends after this one at the earliest.
         let _ = self.parts.controller.loader.install(listeners).blocking_recv();
+        self.parts.bucket_upkeep = bucket.map(|it| BucketUpkeep::start(&node, it)).transpose()?;
         self.parts.lifecycle = Some(HeartbeatThread::start(&node, epoch, registration, me)?);
         HeartbeatThread::wait_until_serving(&node)?;
         // The coordinators come last, and the first client may ask for one.

@@ -9,6 +9,7 @@ mod hour;
 mod moves;
 mod otlp;
 mod partitions;
+mod remote;
 mod share_partitions;
 
 use std::sync::Arc;
@@ -142,6 +143,7 @@ async fn fill(node: &Arc<Node>, mut page: Page) -> String {
         scrubbing::write(&mut page, &node.metrics.scrubbing);
         balancing::write(&mut page, &node.metrics.balancing, node.replicas().sync_time_us());
         moves::write(&mut page, node);
+        remote::write(&mut page, node);
         log_dir_moves::write(&mut page, &node.metrics.log_dir_moves);
         share_partitions::write(&mut page, node.share_partitions());
         let led = partitions::write(&mut page, node);

@@ -77,6 +77,9 @@ pub struct Health {
     /// Topics with one copy in a cluster that could hold more, as one that has grown has them. It may be meant so.
     pub single_copy_topics: Vec<String>,
     pub offline_log_dirs: Vec<OfflineDir>,
+    /// The first errors of each broker's tiered storage.
+    #[serde(default)]
+    pub remote_storage_errors: Vec<String>,
 }
 
 /// A log directory that is out of use.

@@ -75,6 +75,10 @@ pub struct Partition {
     pub end: Option<i64>,
     pub records: Option<i64>,
     pub bytes: Option<i64>,
+    /// For a tiered partition, the size in the bucket. `bytes` is the local size.
+    pub remote_bytes: Option<i64>,
+    /// For a tiered partition, the size of the closed segments that are not uploaded yet.
+    pub upload_lag_bytes: Option<i64>,
 }
 
 /// One broker's copy of a partition.

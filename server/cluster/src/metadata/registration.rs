@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use broker_config::{Endpoint, NodeConfig};
-use metadata::image::{LevelRange, REPLICATION, SupportedFeatures, runs, written_features};
+use metadata::image::{BUCKET, LevelRange, REPLICATION, SupportedFeatures, runs, written_features};
 use model::{BrokerEpoch, BrokerId, Uuid};
 use node::kept::Kept;
 use quorum::{Voter, VoterEndpoint};
@@ -27,6 +27,9 @@ pub fn broker(
     let mut features = features(config);
     // Others read from it that this broker tells how much of a log is durable.
     features.insert(Arc::from(REPLICATION), LevelRange { min: 0, max: 1 });
+    if config.remote.bucket.is_some() {
+        features.insert(Arc::from(BUCKET), LevelRange { min: 0, max: 1 });
+    }
     BrokerRegistrationRequest {
         broker_id: config.node_id.0,
         cluster_id: cluster_id.into(),

@@ -20,6 +20,7 @@ use super::log_dir_moves::LogDirMovesConfig;
 use super::of_listener::ListenerConfig;
 use super::reader::{ConfigErrors, Mistakes, Reader};
 use super::references::{References, in_dynamic_secrets};
+use super::remote::RemoteConfig;
 use super::sasl::SaslConfig;
 use super::scrubber::ScrubberConfig;
 use super::secured::SecuredConfig;
@@ -82,6 +83,8 @@ pub struct NodeConfig {
     pub logs: LogsConfig,
     /// Compaction.
     pub cleaner: CleanerConfig,
+    /// Tiered storage.
+    pub remote: RemoteConfig,
     /// Scrubbing.
     pub scrubber: ScrubberConfig,
     /// Balancing and draining.
@@ -366,6 +369,7 @@ impl NodeConfig {
             sasl: self.sasl.read_again(&reader, &listeners),
             listeners,
             cleaner: CleanerConfig::read(&reader),
+            remote: RemoteConfig::read(&reader),
             transactions: TransactionsConfig::read(&reader),
             network: network(&reader),
             replication: ReplicationConfig::read(&reader),
@@ -434,6 +438,7 @@ fn read(reader: &Reader<'_>, node_id: BrokerId) -> NodeConfig {
         },
         logs: logs(reader),
         cleaner: CleanerConfig::read(reader),
+        remote: RemoteConfig::read(reader),
         scrubber: ScrubberConfig::read(reader),
         balancer: balancer::Settings::read(|name| reader.value(name)),
         log_dir_moves: LogDirMovesConfig::read(reader),

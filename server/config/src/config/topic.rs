@@ -1,7 +1,8 @@
 //! A topic's settings, typed for those who act on them.
 
+use metadata::image::Tier;
 use model::config::{Value, broker_key, topic_key};
-use storage::{CleanupPolicy, CompressedCheck, LogConfig};
+use storage::{CleanupPolicy, CompressedCheck, LogConfig, TierConfig, TierMode};
 use wire::records::{Codec, Compression, DecompressionLimit, TimestampType};
 
 use super::layers::Layers;
@@ -31,6 +32,8 @@ pub struct TopicConfig {
     pub checks_values: bool,
     /// Whether it takes copies from a mirror, and nothing from producers.
     pub is_copy: bool,
+    /// Its remote part, if it is tiered.
+    pub tier: Option<Tier>,
 }
 
 impl TopicConfig {
@@ -50,7 +53,55 @@ impl TopicConfig {
             checks_keys: reader.optional("confluent.key.schema.validation") == Some(Value::Boolean(true)),
             checks_values: reader.optional("confluent.value.schema.validation") == Some(Value::Boolean(true)),
             is_copy: !reader.text("mirror.source").is_empty(),
+            tier: None,
         }
+    }
+
+    /// The same for a topic that the metadata may give a remote part.
+    pub fn tiered(layers: &Layers<'_>, tier: Option<Tier>) -> TopicConfig {
+        let mut config = TopicConfig::of(layers);
+        config.log.tier = tier
+            .as_ref()
+            .map(|tier| tier_config(&Reader(layers), &config.log, tier));
+        TopicConfig { tier, ..config }
+    }
+}
+
+fn tier_config(reader: &Reader<'_, '_>, log: &LogConfig, tier: &Tier) -> TierConfig {
+    let resolved = |name: &str, inherits: i64, inherited: Option<u64>| match reader.number::<i64>(name) {
+        number if number == inherits => inherited,
+        number => u64::try_from(number).ok(),
+    };
+    let mut local_ms = resolved("local.retention.ms", -2, log.retention_ms.map(i64::unsigned_abs));
+    if log.cleanup.compact && log.max_compaction_lag_ms < i64::MAX {
+        // Local segments are never compacted.
+        local_ms = Some(
+            local_ms
+                .unwrap_or(u64::MAX)
+                .min(log.max_compaction_lag_ms.unsigned_abs()),
+        );
+    }
+    let local_bytes = resolved("local.retention.bytes", -2, log.retention_bytes);
+    // A lag that inherits no limit never comes. If neither does, nothing is delayed.
+    let (lag_ms, lag_bytes) = match (
+        resolved("remote.copy.lag.ms", -1, local_ms),
+        resolved("remote.copy.lag.bytes", -1, local_bytes),
+    ) {
+        (None, None) => (0, 0),
+        (ms, bytes) => (ms.map_or(i64::MAX, u64::cast_signed), bytes.unwrap_or(u64::MAX)),
+    };
+    TierConfig {
+        generation: tier.generation,
+        mode: match reader.optional("remote.log.copy.disable") {
+            _ if tier.is_read_replica => TierMode::ReadReplica,
+            Some(Value::Boolean(true)) => TierMode::CopyDisabled,
+            _ => TierMode::Copy,
+        },
+        local_retention_ms: local_ms.map(u64::cast_signed),
+        local_retention_bytes: local_bytes,
+        upload_interval_ms: reader.number("remote.upload.interval.ms"),
+        copy_lag_ms: lag_ms,
+        copy_lag_bytes: lag_bytes,
     }
 }
 
@@ -101,6 +152,7 @@ fn log_config(reader: &Reader<'_, '_>) -> LogConfig {
         decompression_limit: DecompressionLimit::of_records(reader.number("max.decompressed.message.bytes")),
         producer_id_expiration_ms: reader.of_broker("producer.id.expiration.ms"),
         resume_bytes: LogConfig::default().resume_bytes,
+        tier: None,
     }
 }
 

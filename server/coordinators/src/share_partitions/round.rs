@@ -245,7 +245,7 @@ impl ShareRound {
             isolation: self.settings.isolation,
             leader_epoch: share.leader_epoch,
         };
-        match share.log.outline(&asked) {
+        match share.log.outline(&asked, &self.bell) {
             Ok((outline, seen)) => Ok(Some(Look {
                 wanted,
                 outline,

@@ -99,22 +99,31 @@ fn step(all: &SharePartitions, share: &LedShare, outcome: Outcome<Refusal>) -> C
 }
 
 async fn find_start(share: &LedShare, query: OffsetQuery) -> Result<i64, Refusal> {
+    if !query.reads_records() {
+        return find(share, query).await;
+    }
+    // Without a record that recent, the next one will be. The end is read first, since one may arrive in between.
+    let end = find(share, OffsetQuery::Latest).await?;
+    Ok(Some(find(share, query).await?)
+        .filter(|found| *found >= 0)
+        .unwrap_or(end))
+}
+
+async fn find(share: &LedShare, query: OffsetQuery) -> Result<i64, Refusal> {
+    /// How long a lookup waits for the bucket.
+    const REMOTE_TIMEOUT: Duration = Duration::from_secs(30);
     let (log, leader_epoch) = (share.log.clone(), share.leader_epoch);
-    let look = move || {
-        let find = |query| {
-            let found = log.find_offset(query, Isolation::ReadUncommitted, Some(leader_epoch));
-            found.map(|found| found.offset.0)
-        };
-        if !query.reads_records() {
-            return find(query);
-        }
-        // Without a record that recent, the next one will be. The end is read first, since one may arrive in between.
-        let end = find(OffsetQuery::Latest)?;
-        find(query).map(|found| if found < 0 { end } else { found })
-    };
+    let look = move || log.find_offset(query, Isolation::ReadUncommitted, Some(leader_epoch));
     match tokio::task::spawn_blocking(look).await {
-        Ok(Ok(offset)) => Ok(offset),
+        Ok(Ok(found)) => Ok(found.offset.0),
         Ok(Err(OffsetsRefused::Leader(_))) | Err(_) => Err(Refusal::NOT_LEADER),
+        Ok(Err(OffsetsRefused::InTier(lookup))) => {
+            let found = timeout(REMOTE_TIMEOUT, share.log.clone().find_in_tier(*lookup)).await;
+            let found = found.unwrap_or(Err(ErrorCode::RequestTimedOut));
+            found
+                .map(|it| it.offset.0)
+                .map_err(|code| Refusal::new(code, "cannot find the start offset in remote storage"))
+        }
         Ok(Err(refused)) => Err(Refusal::new(refused.code(), refused)),
     }
 }

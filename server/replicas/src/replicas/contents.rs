@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use super::Replicas;
+use model::TopicPartition;
+
+use super::{RemoteFigures, Replicas};
 
 /// What a log directory holds.
 #[derive(Debug)]
@@ -16,6 +18,8 @@ pub struct DirContent {
     pub trouble: Option<String>,
     /// The bytes of each partition that was asked for, by topic.
     pub topics: BTreeMap<Arc<str>, Vec<(i32, u64)>>,
+    /// The tiered ones among them that this broker leads.
+    pub remote: BTreeMap<TopicPartition, RemoteFigures>,
 }
 
 impl Replicas {
@@ -27,6 +31,7 @@ impl Replicas {
                 room: None,
                 trouble: None,
                 topics: BTreeMap::new(),
+                remote: BTreeMap::new(),
             };
             let working = self.dirs.working().find(|dir| dir.log_dir().path() == path);
             let Some(dir) = working else {
@@ -47,6 +52,9 @@ impl Replicas {
                 if let Some(bytes) = partition.with(|replica, _| replica.log().size()) {
                     let sizes = content.topics.entry(key.topic.clone()).or_default();
                     sizes.push((key.partition, bytes));
+                    content
+                        .remote
+                        .extend(partition.remote_figures().map(|it| (key.clone(), it)));
                 }
             }
             content

@@ -41,6 +41,7 @@ impl HostedPartition {
             }
             Ok(deleted)
         });
+        self.tier.get().inspect(|tier| tier.wake());
         deleted.unwrap_or(Err(LeaderRefusal::NotLeader.into()))
     }
 

@@ -110,6 +110,8 @@ pub struct PartitionAnswer {
 pub struct FetchAnswer {
     /// The session, 0 for none.
     pub session_id: i32,
+    /// Whether it goes to a follower.
+    pub is_for_follower: bool,
     /// The session is refused: there are no partitions.
     pub error: Option<SessionError>,
     pub partitions: Vec<PartitionAnswer>,
@@ -449,7 +451,7 @@ impl Round {
         partition: &Arc<HostedPartition>,
         asked: &PartitionFetch,
         bytes: u64,
-        ends: Option<WatchId>,
+        (slot, ends): (SlotId, Option<WatchId>),
     ) -> Found {
         let taken = usize::try_from(bytes).unwrap_or(usize::MAX);
         let preferred = self.replicas.read_replica(partition, &self.asker, asked.offset);
@@ -476,11 +478,14 @@ impl Round {
             last_fetched_epoch: asked.last_fetched_epoch,
         };
         let result = match self.asker {
-            Asker::Consumer { .. } => partition.fetch(&fetch, ends).inspect(|fetched| {
-                if !fetched.records.is_empty() {
-                    partition.note_given(fetch.offset);
-                }
-            }),
+            Asker::Consumer { .. } => {
+                self.fetch_for_consumer(partition, &fetch, (slot, ends))
+                    .inspect(|fetched| {
+                        if !fetched.records.is_empty() {
+                            partition.note_given(fetch.offset);
+                        }
+                    })
+            }
             Asker::Follower { id, broker_epoch } => {
                 let told = FollowerFetch {
                     follower: id,
@@ -490,6 +495,7 @@ impl Round {
                         false => ToldEnd::Log(asked.durable_end_offset),
                     },
                     log_start_offset: asked.log_start_offset,
+                    bootstrap: self.replicas.tiering.bootstrap(),
                     fetch,
                 };
                 let fetched = self.replicas.throttles.follower_fetch(partition, &told, ends);
@@ -501,6 +507,21 @@ impl Round {
             result: result.map_err(PartitionError::Refused),
             partition: Some(partition.clone()),
             preferred_read_replica: preferred,
+        }
+    }
+
+    fn fetch_for_consumer(
+        &self,
+        partition: &HostedPartition,
+        fetch: &Fetch,
+        (slot, ends): (SlotId, Option<WatchId>),
+    ) -> Result<Fetched, FetchRefused> {
+        match partition.fetch(fetch, ends) {
+            Err(FetchRefused::InTier(read)) => {
+                let session = self.session.clone();
+                partition.fetch_from_tier(&read, WatchToken::Session { session, slot })
+            }
+            fetched => fetched,
         }
     }
 
@@ -520,6 +541,7 @@ impl Round {
         let session_id = self.session.id.get().copied().unwrap_or(0);
         self.seat.lock().answer = Some(FetchAnswer {
             session_id,
+            is_for_follower: matches!(self.asker, Asker::Follower { .. }),
             error: None,
             partitions,
         });
@@ -592,7 +614,7 @@ impl SessionState {
                         .watches
                         .remove(&slot)
                         .filter(|(watched, _)| Arc::ptr_eq(watched, partition));
-                    round.read_partition(partition, fetch, bytes, watch.map(|(_, watch)| watch))
+                    round.read_partition(partition, fetch, bytes, (slot, watch.map(|(_, watch)| watch)))
                 }
             };
             bytes = bytes.saturating_add(found.bytes());
@@ -709,6 +731,7 @@ impl Found {
     fn outcome(&self) -> PartitionOutcome {
         match &self.result {
             Ok(fetched) => PartitionOutcome {
+                tiered_end: fetched.seen.tier.map_or(Offset::NONE, |tier| tier.end),
                 bytes: fetched.records.len(),
                 caught_up: fetched.caught_up,
                 high_watermark: fetched.seen.high_watermark,
@@ -716,6 +739,7 @@ impl Found {
                 remarkable: self.is_remarkable(),
             },
             Err(_) => PartitionOutcome {
+                tiered_end: Offset::NONE,
                 bytes: 0,
                 caught_up: false,
                 high_watermark: Offset::NONE,

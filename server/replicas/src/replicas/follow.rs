@@ -11,7 +11,7 @@ use node::checkpoints::{Checkpoint, Checkpointed};
 use node::follower::{FollowerLog, Problem};
 use node::truncation::Truncation;
 use replication::{CutLoss, CutRefused, FollowRefused, FollowerPosition, Following, LeadersMarks};
-use storage::{AppendError, EpochEnd, ReadError};
+use storage::{AppendError, EpochEnd, ReadError, RemoteState};
 
 use super::Replicas;
 use super::log_summary::Burst;
@@ -39,11 +39,16 @@ impl Truncations {
     ) {
         let (Following { leader, leader_epoch }, from) = asked;
         self.leader = leader;
-        let (Truncation::To(to) | Truncation::RestartAt(to)) = cut;
+        let (Truncation::To(to)
+        | Truncation::RestartAt(to)
+        | Truncation::Resume(_, &RemoteState { offset: to, .. })) = cut;
         let what = match cut {
             // Only an empty leader epoch was removed.
             Truncation::To(to) if to >= from && loss.is_none() => return,
             Truncation::To(to) => format!("truncated from offset {from} to {to}"),
+            Truncation::Resume(..) => format!(
+                "restarted at offset {to} (log end offset {from}), below which records are in remote storage,"
+            ),
             Truncation::RestartAt(to) => {
                 format!("truncated fully (log end offset {from}) and restarted at offset {to}")
             }

@@ -73,7 +73,7 @@ type Loaded = (JournalKey, Hosted);
 /// The typed settings of a topic.
 pub(super) fn topic_config(image: &Image, node: &NodeConfig, topic: &str) -> Arc<TopicConfig> {
     let layers = Layers::of_topic(image, node, image.configs.topic(topic));
-    Arc::new(TopicConfig::of(&layers))
+    Arc::new(TopicConfig::tiered(&layers, image.tier(topic)))
 }
 
 /// Opens everything. A directory that fails is out of use when there are others, and an error when there are none.

@@ -42,6 +42,7 @@ mod syncer;
 mod table;
 mod threads;
 mod throttles;
+mod tiered;
 mod timers;
 mod upkeep;
 mod waiting;
@@ -94,6 +95,7 @@ pub use syncer::sync_now;
 pub use table::{Hosted, HostedTopic, TopicKey, Topics};
 pub(crate) use threads::{join_all, spawn_as};
 pub(crate) use throttles::configured_partitions;
+pub use tiered::{RemoteError, RemoteFigures, RemoteReport, RemoteTraffic};
 pub use waiting::{ProduceToken, WatchToken};
 
 use broker_config::NodeConfig;
@@ -169,6 +171,7 @@ pub struct Replicas {
     upkeep: upkeep::Upkeep,
     cleaners: cleaner::Cleaners,
     moves: moving::Moves,
+    tiering: tiered::Tiering,
     /// Partitions to be made once there is room.
     unhosted: Mutex<BTreeSet<(Uuid, i32)>>,
     /// Partitions that lie in another directory than the metadata log says, and in which.
@@ -215,6 +218,7 @@ impl Reconfigured for Replicas {
             dir.scrubber.reconfigure(now.scrubber);
         }
         self.throttles.reconfigure(now);
+        self.tiering.reconfigure(now);
         self.cleaners.reconfigure(&now.cleaner);
         self.moves.reconfigure(now.log_dir_moves);
         let is_cordoned =
@@ -257,6 +261,7 @@ impl Replicas {
             upkeep: upkeep::Upkeep::default(),
             cleaners: cleaner::Cleaners::new(&open.config.cleaner),
             moves: moving::Moves::new(open.config.log_dir_moves),
+            tiering: tiered::Tiering::default(),
             schema_ids: SchemaIds::default(),
             unhosted: Mutex::default(),
             misplaced: Mutex::default(),

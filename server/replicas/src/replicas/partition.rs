@@ -3,8 +3,8 @@
 //! Nobody waits for a disk while holding the lock. Those who are woken are woken after the lock is let go of.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, Ordering};
+use std::sync::{Arc, OnceLock};
 
 use broker_config::TopicConfig;
 use broker_runtime::clock::steady_ms;
@@ -27,6 +27,7 @@ use super::home::Home;
 use super::scrubber::Rereads;
 use super::skipped::Skipped;
 use super::syncer::SyncNeed;
+use super::tiered::PartitionTier;
 use super::waiting::{HostedReplica, ProduceToken, Wakes, WatchToken, wake};
 
 /// So many appended bytes count as certainly in the page cache.
@@ -57,6 +58,8 @@ pub struct HostedPartition {
     pub(super) attempts: Attempts,
     pub(super) skipped: Skipped,
     pub(super) rereads: Rereads,
+    /// Set once it is tiered and this broker has verified the bucket.
+    pub(super) tier: OnceLock<Box<PartitionTier>>,
 }
 
 /// What metrics tell of a replica.
@@ -130,6 +133,7 @@ impl HostedPartition {
             attempts: Attempts::default(),
             skipped: Skipped::default(),
             rereads: Rereads::default(),
+            tier: OnceLock::new(),
             early: Mutex::new(early),
             traffic: Traffic::default(),
         }
@@ -141,7 +145,7 @@ impl HostedPartition {
         let replica = state.replica.as_ref()?;
         let log = replica.log();
         Some(Figures {
-            log_start_offset: log.log_start_offset(),
+            log_start_offset: log.earliest_offset(),
             log_end_offset: log.log_end_offset(),
             high_watermark: replica.high_watermark(),
             bytes: log.size(),
@@ -514,6 +518,9 @@ impl HostedPartition {
         wake(woken);
         self.dir().queue_for_sync(self, sync_need);
         self.clean_again();
+        if let Some(tier) = self.tier.get().filter(|_| config.tier.is_none()) {
+            tier.release();
+        }
         // Should `flush.ms` run from now on.
         self.look_after();
     }

@@ -1,5 +1,7 @@
 //! Reading from a partition: planned under its lock, read without it.
 
+use std::sync::Arc;
+
 use model::{LeaderEpoch, Offset};
 use replication::{
     Fetch, FetchPlan, FetchRefused, Fetched, FollowerFetch, FoundOffset, Isolation, LeaderRefusal,
@@ -8,14 +10,16 @@ use replication::{
 use storage::{EpochEnd, FirstBatch, ReadError};
 
 use super::partition::HostedPartition;
-use super::waiting::{HostedReplica, Wakes};
+use super::waiting::{HostedReplica, Wakes, WatchToken};
 
 impl HostedPartition {
     /// Reads; `ends` is a watch that this read makes superfluous.
     pub fn fetch(&self, fetch: &Fetch, ends: Option<WatchId>) -> Result<Fetched, FetchRefused> {
         let fetched = self.read_fetch(ends, |replica, _| replica.plan_fetch(fetch));
         let bytes = fetched.as_ref().ok().map(|fetched| fetched.records.len());
-        self.traffic.fetched(bytes);
+        if !matches!(fetched, Err(FetchRefused::InTier(_))) {
+            self.traffic.fetched(bytes);
+        }
         fetched
     }
 
@@ -125,7 +129,17 @@ impl HostedPartition {
             current_leader_epoch: None,
             last_fetched_epoch: None,
         };
-        self.fetch(&fetch, None)
+        match self.fetch(&fetch, None) {
+            Err(FetchRefused::InTier(read)) => {
+                let fetched = self.fetch_from_tier(&read, WatchToken::Bell(Arc::default()))?;
+                // The caller would take no records for the end of the log.
+                match fetched.records.is_empty() && !fetched.caught_up {
+                    true => Err(FetchRefused::InTier(read)),
+                    false => Ok(fetched),
+                }
+            }
+            fetched => fetched,
+        }
     }
 }
 

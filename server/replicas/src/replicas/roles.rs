@@ -54,6 +54,7 @@ impl Replicas {
         self.host(image, affected::changed_partitions(image, delta));
         self.apply_brokers(image, delta);
         self.apply_configs(image, delta);
+        self.tiering.wake();
     }
 
     /// Becomes what an image says as a whole, at the start: makes, leads and follows what it has, and deletes what it has not.

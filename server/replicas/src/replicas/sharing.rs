@@ -46,17 +46,37 @@ impl HostedPartition {
         Some(reader.epoch_starts().to_vec())
     }
 
-    /// The batches at some offsets, or at the nearest that the log has. May wait for the disk.
-    pub fn outline(&self, asked: &OutlineAsked) -> Result<(LogOutline, Seen), FetchRefused> {
+    /// The batches at some offsets, or at the nearest that the log has. May wait for the disk, but not for the bucket: there are
+    /// none until `bell` rings.
+    pub fn outline(
+        &self,
+        asked: &OutlineAsked,
+        bell: &Arc<Notify>,
+    ) -> Result<(LogOutline, Seen), FetchRefused> {
+        let read = match self.outline_from(asked.offsets.start, asked) {
+            Err(FetchRefused::InTier(read)) => read,
+            outlined => return outlined,
+        };
+        let outlined = match self.read_tier(&read, WatchToken::Bell(bell.clone())) {
+            Ok(Some(records)) => Ok((records.into_outline(&read, asked.offsets.end), read.seen)),
+            Ok(None) => self.outline_from(read.local_start, asked),
+            Err(refused) => Err(refused),
+        };
+        match outlined {
+            // Retention has just moved on.
+            Err(FetchRefused::InTier(_) | FetchRefused::OutOfRange(_)) => {
+                Ok((LogOutline::default(), read.seen))
+            }
+            outlined => outlined,
+        }
+    }
+
+    fn outline_from(&self, start: Offset, asked: &OutlineAsked) -> Result<(LogOutline, Seen), FetchRefused> {
         self.read_as_planned(
             |replica, _| {
                 let log = replica.log();
                 replica.plan_fetch(&Fetch {
-                    offset: asked
-                        .offsets
-                        .start
-                        .max(log.log_start_offset())
-                        .min(log.log_end_offset()),
+                    offset: start.max(log.earliest_offset()).min(log.log_end_offset()),
                     max_bytes: asked.max_bytes,
                     first_batch: asked.first_batch,
                     isolation: asked.isolation,

@@ -43,6 +43,7 @@ impl Replicas {
 
     fn join_threads(&self) {
         self.stopping.store(true, Ordering::Release);
+        self.tiering.stop();
         self.keepers.stop();
         self.moves.stop();
         self.upkeep.stop.call();

@@ -244,7 +244,12 @@ impl HostedDir {
         match partition.delete_old_segments(now_ms) {
             Ok(0) => {}
             Ok(count) => {
-                tracing::info!("{name}: retention deleted {count} segment(s)");
+                let kind = if partition.config().tier.is_some() {
+                    "local retention"
+                } else {
+                    "retention"
+                };
+                tracing::info!("{name}: {kind} deleted {count} segment(s)");
                 // Their files go once what the log keeps is durable.
                 self.flush_soon([partition.clone()]);
                 partition.look_after();
@@ -268,6 +273,10 @@ impl HostedDir {
 impl HostedPartition {
     /// Retention: how old the segments are is read before, without the lock.
     pub(super) fn delete_old_segments(&self, now_ms: i64) -> Result<usize, ReadError> {
+        // The leader's word that the bucket has a segment counts only if this broker sees the same bucket.
+        if self.tier.get().is_none() && self.config().tier.is_some() {
+            return Ok(0);
+        }
         let _stays = self.home.stay();
         self.learn_ages(now_ms)?;
         self.with(|replica, _| self.early.lock().check(replica));
@@ -297,7 +306,9 @@ impl HostedPartition {
     pub(super) fn learn_ages(&self, now_ms: i64) -> Result<(), ReadError> {
         let learn = || {
             let kept = self.with(|replica, _| {
-                let retention_ms = replica.log().config().retention_ms?;
+                let config = replica.log().config();
+                let local_ms = config.tier.and_then(|tier| tier.local_retention_ms);
+                let retention_ms = local_ms.into_iter().chain(config.retention_ms).min()?;
                 Some((replica.log().reader(), now_ms.saturating_sub(retention_ms)))
             });
             kept.flatten()

@@ -148,6 +148,8 @@ pub(crate) enum Change {
     Minimum(usize),
     /// `durability` of a topic.
     Durability(&'static str, &'static str),
+    /// Enables tiered storage for a topic, or disables it and deletes the remote data.
+    ToggleTiering(&'static str),
     Reassign(Reassignment),
     /// Any replica may lead a partition that has no leader.
     ElectUncleanly(TopicPartition),

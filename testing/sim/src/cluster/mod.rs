@@ -4,8 +4,9 @@
 //! everything has to come to rest: every replica in sync, every log the same, every record that was acknowledged in its
 //! place. What must hold meanwhile is `witness`. Every seed has transactions and a group too, with their coordinators on
 //! replicated partitions: what must hold of those is `clients/ledger.rs`. In some seeds partitions move, disks come and
-//! go, and voters change meanwhile: `works.rs`.
+//! go, and voters change meanwhile: `works.rs`. In some the topics are tiered: `witness/remote.rs`.
 
+mod bucket;
 mod clients;
 mod messages;
 mod network;
@@ -145,6 +146,17 @@ mod tests {
     #[test]
     fn reverted_replication_fixes_are_found() {
         assert_found(&[Plant::CompactEpochStart, Plant::JoinBelowMinimum]);
+    }
+
+    #[test]
+    fn planted_tiering_bugs_are_found() {
+        assert_found(&[
+            Plant::TierUploadsUncommitted,
+            Plant::TierDeletesEarly,
+            Plant::TierOverwrites,
+            Plant::TierForgetsProducers,
+            Plant::TierStartsLocally,
+        ]);
     }
 
     #[test]

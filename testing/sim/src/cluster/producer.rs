@@ -52,7 +52,7 @@ pub(super) struct Producer {
 impl Producer {
     pub(super) fn new(number: u64, (topic, partition): (&str, i32), acks: Acks, config: &Config) -> Producer {
         let tp = TopicPartition::new(topic, partition);
-        let cleanup = config.log_of(&tp).cleanup;
+        let cleanup = config.log_of(&metadata::Image::default(), &tp).cleanup;
         Producer {
             tp,
             id: ProducerId(i64::try_from(number).unwrap_or(0)),

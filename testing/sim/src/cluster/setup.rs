@@ -2,8 +2,11 @@
 
 use std::sync::Arc;
 
+use metadata::Image;
 use model::{CONSUMER_OFFSETS, TRANSACTION_STATE, TopicPartition, is_internal};
-use storage::{CleanupPolicy, LogConfig, Random};
+use replication::Bootstrap;
+use storage::{CleanerLimits, CleanupPolicy, LogConfig, Random, TierConfig};
+use tiering::Limits;
 
 use super::clients::GroupKind;
 use super::works::Works;
@@ -53,7 +56,7 @@ impl Setup {
             }
             Plant::BelieveTheSetting | Plant::ElectAfterCrash => Some(Setup::PageCache),
             Plant::TrustNewDisks | Plant::ReplacedStaysEligible => Some(Setup::NewDisks),
-            Plant::ServeUnrecovered => Some(Setup::Unclean),
+            Plant::ServeUnrecovered | Plant::TierServesUnfenced => Some(Setup::Unclean),
             _ => None,
         }
     }
@@ -103,11 +106,57 @@ impl Pace {
     }
 }
 
+/// How the topics of a seed are tiered, and what its bucket is like.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Tiered {
+    /// Tiering is disabled and enabled again under load.
+    pub(crate) toggles: bool,
+    pub(crate) bootstrap: Bootstrap,
+    pub(crate) limits: Limits,
+    /// The usual time of a request, and of its response, at most.
+    pub(crate) delay_ms: u64,
+    pub(crate) fault_one_in: u64,
+    pub(crate) has_outages: bool,
+    local_segments: u64,
+}
+
+impl Tiered {
+    /// A third of the seeds are tiered. With a planted bug it depends on that alone.
+    pub(super) fn draw(setup: Setup, planted: Planted, random: &mut Random) -> Option<Tiered> {
+        let is_planted_here = |plant| {
+            Plant::ALL
+                .iter()
+                .any(|(name, it)| *it == plant && name.starts_with("tier-"))
+        };
+        let is_tiered = planted.map_or(random.one_in(3), is_planted_here);
+        (is_tiered && setup != Setup::WithKafka).then(|| Tiered {
+            toggles: random.one_in(4),
+            bootstrap: one_of(random, [Bootstrap::LocalStart, Bootstrap::TieredEnd]),
+            limits: Limits {
+                block_bytes: one_of(random, [1, 400, 2_000]),
+                piece_bytes: one_of(random, [900, 10_000]),
+                page_segments: one_of(random, [1, 2, 100]),
+                interval_ms: 30_000,
+                sweep_interval_ms: one_of(random, [20_000, 120_000]),
+                cleaner: CleanerLimits {
+                    map_bytes: one_of(random, [200, 1 << 16, 1 << 16]),
+                    ..Limits::default().cleaner
+                },
+            },
+            delay_ms: one_of(random, [5, 20, 100]),
+            fault_one_in: one_of(random, [6, 20, 200]),
+            has_outages: random.one_in(2),
+            local_segments: one_of(random, [0, 0, 2]),
+        })
+    }
+}
+
 /// The configuration of a seed's nodes.
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
     pub(crate) setup: Setup,
     pub(crate) works: Works,
+    pub(crate) tiered: Option<Tiered>,
     pub(crate) min_insync_replicas: i32,
     /// The initial level of `eligible.leader.replicas.version`.
     pub(crate) elr_version: i16,
@@ -125,13 +174,14 @@ impl Config {
     pub(super) fn draw(
         nodes: i32,
         (setup, works, pace): (Setup, Works, Pace),
-        kind: GroupKind,
+        (kind, tiered): (GroupKind, Option<Tiered>),
         random: &mut Random,
     ) -> Config {
         let needs_two = setup.needs_two();
         Config {
             setup,
             works,
+            tiered,
             min_insync_replicas: if random.one_in(3) && !needs_two {
                 1
             } else {
@@ -158,7 +208,15 @@ impl Config {
     }
 
     /// Segments and indexes fill quickly. Times are by [`log_time`](crate::records::log_time).
-    pub(crate) fn log_of(&self, tp: &TopicPartition) -> Arc<LogConfig> {
+    pub(crate) fn log_of(&self, image: &Image, tp: &TopicPartition) -> Arc<LogConfig> {
+        let tier = self.tiered.and_then(|tiered| {
+            Some(TierConfig {
+                generation: image.tier(&tp.topic)?.generation,
+                local_retention_bytes: Some(tiered.local_segments * u64::from(self.segment_bytes)),
+                upload_interval_ms: 120_000,
+                ..TierConfig::default()
+            })
+        });
         let (compact, is_internal) = (self.compacted.contains(&&*tp.topic), is_internal(&tp.topic));
         Arc::new(LogConfig {
             segment_bytes: self.segment_bytes * if is_internal { 4 } else { 1 },
@@ -171,7 +229,8 @@ impl Config {
                 compact,
             },
             retention_ms: None,
-            retention_bytes: Some(self.segment_bytes.into()),
+            retention_bytes: Some(u64::from(self.segment_bytes) * if tier.is_some() { 3 } else { 1 }),
+            tier,
             file_delete_delay_ms: 18_000,
             min_cleanable_dirty_ratio: 0.0,
             delete_retention_ms: 60_000,

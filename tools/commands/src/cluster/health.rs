@@ -116,6 +116,9 @@ fn report(health: &Health) -> String {
             dir.path, dir.broker, dir.trouble
         );
     }
+    for error in &health.remote_storage_errors {
+        report += &format!("  tiered storage is failing on {error}\n");
+    }
     for (what, names) in partition_lists(health) {
         if !names.is_empty() {
             report += &format!(

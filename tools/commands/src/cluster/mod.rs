@@ -32,6 +32,11 @@ pub enum ClusterCommand {
     ///
     /// Exits with 0 if it can, 3 if it cannot, and 1 if the controller cannot be queried.
     CanRestart(can_restart::CanRestartArgs),
+    /// Restore a lost cluster into a new one from its tiered storage bucket
+    ///
+    /// Restores topics with their uploaded records, configurations, group offsets, schemas, SCRAM users, quotas and
+    /// ACLs. Shows a plan first, and can be run again. Exits with 3 if the cluster refused some items.
+    Restore(crate::bucket::RestoreClusterArgs),
     /// Run a local multi-node cluster until Ctrl-C
     ///
     /// The first run creates the cluster; later runs reuse its data. Stop, kill and start its nodes from
@@ -79,6 +84,7 @@ pub fn run(command: ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::Balance(args) => with_runtime(balance::run(args)),
         ClusterCommand::Health(args) => with_runtime(health::run(args)),
         ClusterCommand::CanRestart(args) => with_runtime(can_restart::run(args)),
+        ClusterCommand::Restore(args) => with_runtime(crate::bucket::restore_cluster(args)),
         ClusterCommand::Up(args) => up::run(&args),
         ClusterCommand::Start(args) => {
             let chosen = folder::chosen(&args.folder.data_dir, &args.ids)?;

@@ -295,6 +295,7 @@ fn a_follower_takes_no_batch_of_a_later_epoch_from_its_deposed_leader() {
     stage.append(1).unwrap();
     let rewritten = stage.nodes[1].replica.fetch(&fetch(1, LogEnd)).unwrap();
     let marks = LeadersMarks {
+        tier: None,
         age_ms: 0,
         high_watermark: Offset(0),
         log_start_offset: Offset(0),
@@ -525,6 +526,7 @@ fn rule_70_a_follower_before_the_leaders_start_begins_anew_there() {
     stage.catch_up(1);
     stage.fetch(1);
     let marks = LeadersMarks {
+        tier: None,
         age_ms: 0,
         high_watermark: Offset(3),
         log_start_offset: Offset(2),
@@ -565,6 +567,7 @@ fn a_follower_that_was_cut_where_its_log_begins_goes_on_there() {
     // Retention took what was committed; the rest nobody else has.
     let replica = &mut stage.nodes[2].replica;
     let marks = LeadersMarks {
+        tier: None,
         age_ms: 0,
         high_watermark: Offset(2),
         log_start_offset: Offset(2),
@@ -695,6 +698,7 @@ fn a_follower_that_ends_inside_of_a_batch_begins_anew_only_if_the_leader_has_del
     let asked = follower.follower_position().unwrap().asked();
     let begins_anew = [0, 1].map(|start| {
         let marks = LeadersMarks {
+            tier: None,
             age_ms: 0,
             high_watermark: Offset(3),
             log_start_offset: Offset(start),
@@ -717,6 +721,7 @@ fn uncommitted_records_of_an_earlier_epoch_that_end_where_the_leader_begins_are_
     let follower = &mut stage.nodes[0].replica;
     let asked = follower.follower_position().unwrap().asked();
     let marks = LeadersMarks {
+        tier: None,
         age_ms: 0,
         high_watermark: Offset(1),
         log_start_offset: Offset(1),

@@ -79,6 +79,7 @@ impl Stage {
             members: (0..3).map(member).collect(),
             min_in_sync: self.least,
             is_recovering: false,
+            awaits_manifest: false,
         }
     }
 
@@ -135,6 +136,7 @@ impl Stage {
             ),
         };
         FollowerFetch {
+            bootstrap: crate::Bootstrap::LocalStart,
             follower: broker(follower),
             broker_epoch: Some(BrokerEpoch(self.nodes[follower].broker_epoch)),
             end,
@@ -183,6 +185,7 @@ impl Stage {
         self.now_ms += age_ms;
         let marks = LeadersMarks {
             age_ms,
+            tier: fetched.seen.tier,
             high_watermark: fetched.seen.high_watermark,
             log_start_offset: fetched.seen.log_start_offset,
         };

@@ -167,6 +167,7 @@ fn log(change: &AlterConfigs) {
         ConfigKind::BROKER if change.name.is_empty() => "all brokers",
         ConfigKind::BROKER => "broker",
         ConfigKind::GROUP => "group",
+        ConfigKind::TIER | ConfigKind::PURGE => "remote storage",
         _ => "client metrics",
     };
     let names: Vec<&str> = match &change.change {
@@ -198,6 +199,10 @@ fn part_of_node(
         let operation = match (change.kind, &change.change) {
             // What a controller logs is for nodes to say, as in Apache Kafka.
             (BROKER_LOGGER, ConfigChange::Amend(_)) if !of_client => Operation::ClusterAction,
+            (ConfigKind::TIER | ConfigKind::PURGE, _) if of_client || context.connection.is_passed_on() => {
+                return Err(wrong(format!("Unknown resource type {}", change.kind.0)));
+            }
+            (ConfigKind::TIER | ConfigKind::PURGE, _) => Operation::ClusterAction,
             _ => Operation::AlterConfigs,
         };
         authorize(&rights, operation, change.kind, &change.name)?;

@@ -121,6 +121,7 @@ pub(crate) fn fetch(guide: Guide, request: &Request, allowance: Option<i32>) -> 
         Err(error) => Reply::Now(response(
             FetchAnswer {
                 session_id: 0,
+                is_for_follower: false,
                 error: Some(error),
                 partitions: Vec::new(),
             },

@@ -8,18 +8,20 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 use broker_replicas::{Hosted, HostedPartition, Topics, sync_now};
 use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, LeaderEpoch};
-use replication::{FoundOffset, Isolation, OffsetQuery, OffsetsRefused};
+use replication::{FoundOffset, Isolation, OffsetQuery, OffsetsRefused, TierLookup};
 use wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest as Request,
     ListOffsetsResponse as Response, ListOffsetsTopicResponse,
 };
 
+use super::fetch::MAX_WAIT_MS;
 use super::guide::Guide;
-use crate::dispatch::{Access, ApiSpec, Charge, Handler, Node, Place, Reply, RequestContext};
+use crate::dispatch::{Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext};
 
 /// `replica_id` of a consumer.
 const CONSUMER: i32 = -1;
@@ -57,13 +59,64 @@ pub(crate) fn list_offsets(guide: Guide, mut request: Request) -> Reply<Response
     let reads = asked.any(|asked| query_of(asked, guide.version).is_some_and(OffsetQuery::reads_records));
     let owing = owing(&guide.replicas.topics(), &guide, &request);
     if reads || !owing.is_empty() {
-        return Reply::blocking(move || {
+        return Reply::Blocking(Box::new(move || {
             // The end of a partition is never told to be before what was acknowledged.
             sync_now(&owing);
             answer(&guide, &request)
-        });
+        }));
     }
-    Reply::Now(answer(&guide, &request))
+    answer(&guide, &request)
+}
+
+/// A lookup that continues in the bucket, and its place in the response.
+struct RemoteLookup {
+    place: (usize, usize),
+    partition: Arc<HostedPartition>,
+    lookup: TierLookup,
+}
+
+/// Why a partition has no result yet.
+enum Unanswered {
+    Error(ErrorCode),
+    InTier(Arc<HostedPartition>, TierLookup),
+}
+
+/// Completes the lookups concurrently, without holding a thread (KIP-1075).
+async fn complete(
+    mut response: Response,
+    lookups: Vec<RemoteLookup>,
+    timeout: Duration,
+    version: i16,
+) -> Reply<Response> {
+    let deadline = tokio::time::Instant::now() + timeout;
+    let find = async |RemoteLookup {
+                          place,
+                          partition,
+                          lookup,
+                      }| {
+        let found = tokio::time::timeout_at(deadline, partition.find_in_tier(lookup)).await;
+        (place, found.unwrap_or(Err(ErrorCode::RequestTimedOut)))
+    };
+    for ((topic, index), found) in futures_util::future::join_all(lookups.into_iter().map(find)).await {
+        if let Some(slot) = response
+            .topics
+            .get_mut(topic)
+            .and_then(|it| it.partitions.get_mut(index))
+        {
+            *slot = partition_response(
+                slot.partition_index,
+                found.map_err(|code| for_version(code, version)),
+            );
+        }
+    }
+    Reply::Now(response)
+}
+
+fn for_version(code: ErrorCode, version: i16) -> ErrorCode {
+    match code {
+        ErrorCode::OffsetNotAvailable if version < NOT_AVAILABLE_VERSION => ErrorCode::LeaderNotAvailable,
+        code => code,
+    }
 }
 
 /// The partitions asked for their end whose watermark is behind what was acknowledged.
@@ -97,7 +150,7 @@ fn query_of(asked: &ListOffsetsPartition, version: i16) -> Option<OffsetQuery> {
     (version >= first_version).then_some(query)
 }
 
-fn answer(guide: &Guide, request: &Request) -> Response {
+fn answer(guide: &Guide, request: &Request) -> Reply<Response> {
     let topics = guide.replicas.topics();
     let isolation = match (request.replica_id, request.isolation_level) {
         (CONSUMER, READ_COMMITTED) => Isolation::ReadCommitted,
@@ -106,15 +159,26 @@ fn answer(guide: &Guide, request: &Request) -> Response {
         _ => Isolation::LogEnd,
     };
     let twice = asked_twice(request);
-    let answers = request.topics.iter().map(|topic| {
+    let mut lookups = Vec::new();
+    let answers = request.topics.iter().enumerate().map(|(number, topic)| {
         let allowed = guide.rights.on_topic(Operation::Describe, &topic.name);
-        let partitions = topic.partitions.iter().map(|asked| {
+        let partitions = topic.partitions.iter().enumerate().map(|(index, asked)| {
             let found = if let Err(code) = allowed {
                 Err(code)
             } else if twice.contains(&(&*topic.name, asked.partition_index)) {
                 Err(ErrorCode::InvalidRequest)
             } else {
-                find((&topics, guide), &topic.name, asked, isolation)
+                find((&topics, guide), &topic.name, asked, isolation).map_err(|unanswered| match unanswered {
+                    Unanswered::Error(code) => for_version(code, guide.version),
+                    Unanswered::InTier(partition, lookup) => {
+                        lookups.push(RemoteLookup {
+                            place: (number, index),
+                            partition,
+                            lookup,
+                        });
+                        ErrorCode::RequestTimedOut
+                    }
+                })
             };
             partition_response(asked.partition_index, found)
         });
@@ -123,10 +187,26 @@ fn answer(guide: &Guide, request: &Request) -> Response {
             partitions: partitions.collect(),
         }
     });
-    Response {
+    let response = Response {
         topics: answers.collect(),
         ..Response::default()
+    };
+    if lookups.is_empty() {
+        return Reply::Now(response);
     }
+    let own_ms = u64::try_from(request.timeout_ms).ok().filter(|ms| *ms > 0);
+    let timeout_ms = own_ms
+        .unwrap_or(guide.replicas.list_offsets_timeout_ms())
+        .min(MAX_WAIT_MS.unsigned_abs());
+    Reply::of_future(
+        complete(
+            response,
+            lookups,
+            Duration::from_millis(timeout_ms),
+            guide.version,
+        ),
+        Keeps::Request,
+    )
 }
 
 /// The partitions that a request names more than once.
@@ -146,17 +226,17 @@ fn find(
     topic: &str,
     asked: &ListOffsetsPartition,
     isolation: Isolation,
-) -> Result<FoundOffset, ErrorCode> {
-    let query = query_of(asked, guide.version).ok_or(ErrorCode::UnsupportedVersion)?;
-    let partition = guide.online(topics, topic, asked.partition_index)?;
+) -> Result<FoundOffset, Unanswered> {
+    let query = query_of(asked, guide.version).ok_or(Unanswered::Error(ErrorCode::UnsupportedVersion))?;
+    let partition = guide
+        .online(topics, topic, asked.partition_index)
+        .map_err(Unanswered::Error)?;
     let current_leader_epoch = Some(LeaderEpoch(asked.current_leader_epoch)).filter(|epoch| epoch.0 >= 0);
     partition
         .find_offset(query, isolation, current_leader_epoch)
         .map_err(|refused| match refused {
-            OffsetsRefused::NotAvailable if guide.version < NOT_AVAILABLE_VERSION => {
-                ErrorCode::LeaderNotAvailable
-            }
-            refused => refused.code(),
+            OffsetsRefused::InTier(lookup) => Unanswered::InTier(partition.clone(), *lookup),
+            refused => Unanswered::Error(refused.code()),
         })
 }
 

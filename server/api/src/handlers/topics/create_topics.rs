@@ -5,7 +5,7 @@
 //! - Kafka answers once the topic is in the metadata log; here once its partitions are led, so that a produce right
 //!   after it succeeds (case 10). A command whose time-out passes before its turn is not carried out (case 14).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use ::metadata::Image;
@@ -14,7 +14,7 @@ use broker_cluster::refusal::controller_code;
 use broker_config::{Layers, NodeConfig};
 use controller::{CreateTopic, CreateTopicsReply, CreatedTopic, Mode, TopicError, create_topics};
 use model::acl::{Operation, Resource, ResourceType};
-use model::config::{ConfigKey, topic_keys};
+use model::config::{ConfigKey, TierSource, topic_keys};
 use model::{BrokerId, ErrorCode};
 use wire::Str;
 use wire::messages::create_topics::{
@@ -42,6 +42,7 @@ impl Handler for CreateTopics {
         (Operation::Create, ResourceType::Cluster),
         (Operation::Create, ResourceType::Topic),
         (Operation::DescribeConfigs, ResourceType::Topic),
+        (Operation::Alter, ResourceType::Cluster),
     ]);
 
     fn handle(node: &Arc<Node>, context: &RequestContext, mut request: Request) -> Reply<Response> {
@@ -85,7 +86,23 @@ impl Handler for CreateTopics {
 
 /// Takes the topics out that may not be made, and yields their answers.
 fn take_forbidden(rights: &Rights, request: &mut Request) -> Vec<CreatableTopicResult> {
-    let may = |name: &str| rights.may_create_topic(name);
+    // Data in the bucket is under no topic's ACLs.
+    let attaches = |topic: &&CreatableTopic| {
+        topic
+            .configs
+            .iter()
+            .any(|it| TierSource::NAMES.contains(&&*it.name))
+    };
+    let attaching: BTreeSet<Str> = request
+        .topics
+        .iter()
+        .filter(attaches)
+        .map(|it| it.name.clone())
+        .collect();
+    let may = |name: &str| {
+        rights.may_create_topic(name)
+            && (!attaching.contains(name) || rights.may(Operation::Alter, Resource::CLUSTER))
+    };
     let why = |code: ErrorCode| match code {
         ErrorCode::InvalidRequest => Refusal::fixed(code, DUPLICATE),
         _ => Refusal::fixed(code, "Authorization failed."),

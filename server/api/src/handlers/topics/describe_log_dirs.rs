@@ -14,6 +14,7 @@ use std::sync::Arc;
 use broker_config::whole_path;
 use broker_replicas::{DirContent, FutureContent};
 use model::ErrorCode;
+use model::TopicPartition;
 use model::acl::Operation;
 use wire::messages::describe_log_dirs::{
     DescribeLogDirsPartition, DescribeLogDirsRequest as Request, DescribeLogDirsResponse as Response,
@@ -78,9 +79,25 @@ impl Handler for DescribeLogDirs {
         }
         Reply::Now(Response {
             results,
+            remote_errors: remote_errors(node),
             ..Response::default()
         })
     }
+}
+
+/// A few suffice: an outage fails every partition alike.
+fn remote_errors(node: &Node) -> Vec<wire::Str> {
+    const NAMED: usize = 5;
+    let all = node.replicas().remote_errors();
+    let named = all.iter().take(NAMED).map(|error| match &error.partition {
+        Some(partition) => format!("{partition}: {}", error.message),
+        None => error.message.clone(),
+    });
+    let more = all.len().checked_sub(NAMED).filter(|more| *more > 0);
+    named
+        .chain(more.map(|more| format!("and {more} more partition(s)")))
+        .map(Into::into)
+        .collect()
 }
 
 fn add_future(results: &mut [DescribeLogDirsResult], future: &FutureContent) {
@@ -112,6 +129,7 @@ fn add_future(results: &mut [DescribeLogDirsResult], future: &FutureContent) {
             partition_size: i64::try_from(future.bytes).unwrap_or(i64::MAX),
             offset_lag: future.lag,
             is_future_key: true,
+            ..DescribeLogDirsPartition::default()
         });
     }
 }
@@ -121,14 +139,21 @@ fn result(dir: DirContent, cordoned: &[PathBuf]) -> DescribeLogDirsResult {
     let (total_bytes, usable_bytes) = dir
         .room
         .map_or((-1, -1), |(total, free)| (signed(total), signed(free)));
-    let partition = |(partition_index, bytes)| DescribeLogDirsPartition {
-        partition_index,
-        partition_size: signed(bytes),
-        ..DescribeLogDirsPartition::default()
+    let partition = |name: &Arc<str>, (partition_index, bytes)| {
+        let remote = dir
+            .remote
+            .get(&TopicPartition::new(name.clone(), partition_index));
+        DescribeLogDirsPartition {
+            partition_index,
+            partition_size: signed(bytes),
+            remote_size: remote.and_then(|it| it.bytes).map_or(-1, signed),
+            upload_lag_bytes: remote.map_or(-1, |it| signed(it.lag_bytes)),
+            ..DescribeLogDirsPartition::default()
+        }
     };
     let topics = dir.topics.into_iter().map(|(name, sizes)| DescribeLogDirsTopic {
         name: (&*name).into(),
-        partitions: sizes.into_iter().map(partition).collect(),
+        partitions: sizes.into_iter().map(|it| partition(&name, it)).collect(),
     });
     DescribeLogDirsResult {
         error_code: match dir.room {

@@ -4,9 +4,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use ::controller::{
-    Context, Decision, ElectionType, Mode, Settings, TopicError, TopicReference, allocate_producer_ids,
-    alter_partition, assign_replicas_to_dirs, create_partitions, create_topics, delete_topics, elect_leaders,
-    heartbeat, register_broker,
+    AlterConfigs, Amendment, ConfigChange, ConfigOperation, Context, Decision, ElectionType, Mode, Settings,
+    TopicError, TopicReference, allocate_producer_ids, alter_configs, alter_partition,
+    assign_replicas_to_dirs, create_partitions, create_topics, delete_topics, elect_leaders, heartbeat,
+    register_broker,
 };
 use metadata::image::ConfigKind;
 use model::{BrokerEpoch, BrokerId, Offset, Uuid};
@@ -208,6 +209,7 @@ fn administer(context: &Context<'_>, change: Change, random: &mut Random) -> Dec
         }
         Change::Minimum(minimum) => set_minimum(context, minimum),
         Change::Durability(topic, value) => set_durability(topic, value),
+        Change::ToggleTiering(topic) => toggle_tiering(context, topic),
         Change::Reassign(wanted) => reassign(context, wanted),
         Change::ElectUncleanly(tp) => {
             let elected = elect_leaders(context, ElectionType::Unclean, Some(&[(tp.topic, tp.partition)]));
@@ -226,6 +228,27 @@ fn answer_with<R>(decision: Decision<R>, answer: impl FnOnce(R) -> Answer) -> De
         records: decision.records,
         reply: answer(decision.reply),
     }
+}
+
+fn toggle_tiering(context: &Context<'_>, topic: &str) -> Decision<Answer> {
+    let enable = context.image.tier(topic).is_none();
+    let set = |(name, value): (&str, bool)| Amendment {
+        name: name.into(),
+        operation: ConfigOperation::Set,
+        value: Some(value.to_string().into()),
+    };
+    let settings = [
+        ("remote.storage.enable", enable),
+        ("remote.log.delete.on.disable", true),
+    ];
+    let change = AlterConfigs {
+        kind: ConfigKind::TOPIC,
+        name: topic.into(),
+        change: ConfigChange::Amend(settings.map(set).into()),
+    };
+    answer_with(alter_configs(context, &[change], Mode::Commit), |_| {
+        Answer::Administered(true)
+    })
 }
 
 fn set_durability(topic: &str, value: &str) -> Decision<Answer> {

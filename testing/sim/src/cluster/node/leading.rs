@@ -5,10 +5,11 @@ use bytes::Bytes;
 use metadata::image::LeaderRecovery;
 use model::{BrokerEpoch, BrokerId, ErrorCode, LeaderEpoch, Offset, TopicPartition};
 use node::PartitionKey;
+use node::follower::tier::{write_marks, write_remote_state};
 use node::sequences::{Refusal, Sequence};
 use planted::Plant;
 use replication::{
-    Acks, AskAgain, Fetch, FetchRefused, FollowerFetch, InSyncProposal, Isolation, ProduceOutcome,
+    Acks, AskAgain, Bootstrap, Fetch, FetchRefused, FollowerFetch, InSyncProposal, Isolation, ProduceOutcome,
     ProposalAnswer, Replica, Source, ToldEnd,
 };
 use storage::{AbortedTransaction, FirstBatch, Origin};
@@ -131,7 +132,8 @@ impl Node {
             current_leader_epoch: None,
             last_fetched_epoch: None,
         };
-        let fetched = self.logs.partitions.get(tp)?.replica.fetch(&fetch).ok()?;
+        let hosted = self.logs.partitions.get(tp)?;
+        let fetched = self.tiering.fetch(hosted.key, &hosted.replica, &fetch)?;
         Some((
             fetched.records.to_bytes().ok()?,
             fetched.aborted.unwrap_or_default(),
@@ -146,7 +148,7 @@ impl Node {
             .filter(|it| it.replica.leader_epoch() == Some(epoch));
         let log = led.map(|hosted| hosted.replica.log());
         log.map_or(Answer::Elsewhere, |log| {
-            Answer::Bounds(log.log_start_offset(), log.log_end_offset())
+            Answer::Bounds(log.earliest_offset(), log.log_end_offset())
         })
     }
 
@@ -158,10 +160,14 @@ impl Node {
         max_wait_ms: i32,
     ) -> Result<(), Halt> {
         let (mut response, mut may_wait) = (FetchResponse::default(), max_wait_ms > 0);
+        let bootstrap = self
+            .config
+            .tiered
+            .map_or(Bootstrap::LocalStart, |it| it.bootstrap);
         for topic in &request.topics {
             let mut partitions = Vec::new();
             for asked in &topic.partitions {
-                let fetch = follower_fetch(&request, asked, self.make);
+                let fetch = follower_fetch(&request, asked, self.make, bootstrap);
                 let read = self
                     .logs
                     .with((topic.topic_id, asked.partition), |hosted, woken| {
@@ -183,7 +189,12 @@ impl Node {
                 match read {
                     None => data.error_code = ErrorCode::UnknownTopicId.code(),
                     Some(Err(FetchRefused::Log(error))) => return Err(halt(error)),
-                    Some(Err(refused)) => data.error_code = refused.code().code(),
+                    Some(Err(refused)) => {
+                        data.error_code = refused.code().code();
+                        if let FetchRefused::MovedToTier(generation, state) = &refused {
+                            write_remote_state(&mut data, *generation, state);
+                        }
+                    }
                     Some(Ok(fetched)) => {
                         (data.high_watermark, data.log_start_offset) =
                             (fetched.seen.high_watermark.0, fetched.seen.log_start_offset.0);
@@ -191,6 +202,7 @@ impl Node {
                             (data.diverging_epoch.epoch, data.diverging_epoch.end_offset) =
                                 (end.leader_epoch.0, end.end_offset.0);
                         }
+                        write_marks(&mut data, fetched.seen.tier);
                         data.records = Some(fetched.records);
                     }
                 }
@@ -295,7 +307,12 @@ impl Node {
 }
 
 /// Decodes one partition of a follower's request. Apache Kafka does not know the durable end.
-fn follower_fetch(request: &FetchRequest, asked: &FetchPartition, make: Make) -> FollowerFetch {
+fn follower_fetch(
+    request: &FetchRequest,
+    asked: &FetchPartition,
+    make: Make,
+    bootstrap: Bootstrap,
+) -> FollowerFetch {
     let is_report = asked.partition_max_bytes == 0;
     let epoch = |epoch: i32| (epoch >= 0).then_some(LeaderEpoch(epoch));
     let durable_end =
@@ -309,6 +326,7 @@ fn follower_fetch(request: &FetchRequest, asked: &FetchPartition, make: Make) ->
             ToldEnd::Log(durable_end)
         },
         log_start_offset: Offset(asked.log_start_offset),
+        bootstrap,
         fetch: Fetch {
             offset: Offset(asked.fetch_offset),
             max_bytes: usize::try_from(asked.partition_max_bytes).unwrap_or(0),

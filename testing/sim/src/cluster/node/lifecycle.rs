@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use ::controller::{BrokerRegistration, KeptLogs, PlacedReplica};
-use metadata::image::{ELR_VERSION, LevelRange, REPLICATION, supported_features};
+use metadata::image::{BUCKET, ELR_VERSION, LevelRange, REPLICATION, known_features, supported_features};
 use metadata::{Delta, Image};
 use model::{BrokerEpoch, BrokerId, Uuid};
 use node::PartitionKey;
@@ -183,6 +183,10 @@ impl Node {
         );
         if self.make == Make::Own {
             features.insert(REPLICATION.into(), LevelRange { min: 0, max: 1 });
+        }
+        if self.config.tiered.is_some() {
+            features.extend(known_features());
+            features.insert(BUCKET.into(), LevelRange { min: 0, max: 1 });
         }
         if self.make == Make::Own || Plant::TrustKafka.is_planted() {
             logs.kept_broker_epoch = kept.since;

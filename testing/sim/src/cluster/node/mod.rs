@@ -11,6 +11,7 @@ mod lifecycle;
 mod logs;
 mod reassigning;
 mod roles;
+mod tiering;
 mod voting;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -33,7 +34,9 @@ use self::following::Fetcher;
 use self::lifecycle::Stage;
 pub(crate) use self::logs::Hosted;
 use self::logs::{Logs, Progress};
+use self::tiering::Tiering;
 pub(crate) use self::voting::{first_key, voter};
+use super::bucket::{Call, Store};
 use super::messages::{Answer, Flight, Question, Ticket};
 use super::setup::{Config, Setup};
 use crate::report::Moment;
@@ -73,6 +76,7 @@ pub(crate) enum Alarm {
     Clean,
     /// A deadline of a coordinator or a share partition.
     Coordinate,
+    Tier,
 }
 
 /// When an alarm rings.
@@ -92,6 +96,7 @@ pub(crate) enum Order {
     /// The connection of a request is closed. The request may still arrive.
     Abandon(Flight),
     Answer(Ticket, Answer),
+    CallBucket(Call, ::tiering::Request),
     Wake(Alarm, Pause),
     /// This node has become the active controller.
     Leads(LeaderEpoch),
@@ -145,6 +150,7 @@ pub(crate) struct Node {
     produces: BTreeMap<Ticket, Offset>,
     unhosted_batches: UnhostedBatches,
     coordinators: Coordinators,
+    tiering: Tiering,
     orders: Vec<Order>,
 }
 
@@ -161,6 +167,7 @@ pub(crate) struct Start<'a> {
     /// One of those, or another.
     pub(crate) metadata_disk: &'a SimDisk,
     pub(crate) config: &'a Config,
+    pub(crate) store: &'a Arc<Store>,
     pub(crate) entropy: Random,
 }
 
@@ -202,12 +209,19 @@ impl Node {
             produces: BTreeMap::new(),
             unhosted_batches: UnhostedBatches::default(),
             coordinators: Coordinators::new(),
+            tiering: Tiering::new(
+                start.store.clone(),
+                config.tiered.map(|it| it.limits).unwrap_or_default(),
+            ),
             orders: Vec::new(),
         };
         node.wake_after(Alarm::LookForLate, 0);
         node.wake_after(Alarm::Upkeep, UPKEEP_MS);
         if !config.compacted.is_empty() {
             node.wake_after(Alarm::Clean, CLEANER_MS);
+        }
+        if config.tiered.is_some() {
+            node.wake_after(Alarm::Tier, tiering::TICK_MS);
         }
         node.step(Input::Tick, now_ms)?;
         node.settle(now_ms).map(|()| node)
@@ -217,6 +231,13 @@ impl Node {
     pub(crate) fn take_orders(&mut self) -> Vec<Order> {
         self.orders
             .extend(self.logs.happened.drain(..).map(Order::Happened));
+        if self.config.tiered.is_some() {
+            let calls = self.tiering.link.take_unsent().into_iter();
+            self.orders
+                .extend(calls.map(|(call, request)| Order::CallBucket(call, request)));
+            self.orders
+                .extend((self.tiering.reads.take() > 0).then_some(Order::Happened(Moment::RemoteRead)));
+        }
         std::mem::take(&mut self.orders)
     }
 
@@ -332,6 +353,7 @@ impl Node {
                 self.wake_after(alarm, CLEANER_MS);
             }
             Alarm::Coordinate => {}
+            Alarm::Tier => self.tiering_alarm(now_ms)?,
         }
         self.settle(now_ms)
     }

@@ -12,6 +12,7 @@
 
 mod joins;
 mod late_proposals;
+mod remote;
 mod stored;
 mod voters;
 
@@ -24,6 +25,7 @@ use model::{BrokerId, LeaderEpoch, Offset, TopicPartition};
 use node::PartitionKey;
 use quorum::raft::ReplicaKey;
 use storage::{JournalKey, Log};
+use tiering::MemoryBucket;
 use wire::records::ControlRecordType;
 
 pub(super) use self::joins::JoinCheck;
@@ -55,7 +57,9 @@ struct Seen {
     /// The epoch in which it led until this event, and may still have committed records.
     deposed: Option<LeaderEpoch>,
     high_watermark: Offset,
-    log_start: Offset,
+    /// Where it started for clients, and locally.
+    log_starts: (Offset, Offset),
+    generation: Option<i64>,
     /// So many committed records were compared with its log.
     compared: usize,
     /// It led, and had all that was committed after so many changes of that.
@@ -77,6 +81,9 @@ pub(super) struct Witness {
     committed: BTreeMap<JournalKey, Vec<Committed>>,
     /// The highest log start offset that any replica has had.
     log_starts: BTreeMap<PartitionKey, Offset>,
+    /// The same of the replicas that were not tiered, or had just been tiered again.
+    untiered_starts: BTreeMap<PartitionKey, Offset>,
+    remotes: remote::Remotes,
     /// How often `committed` has changed.
     changes: u64,
     /// What unclean elections have cost; `None` where there must be none.
@@ -214,10 +221,14 @@ impl Witness {
             let Some((_, before)) = seen.get_mut(place) else {
                 continue;
             };
-            let log_start = hosted.replica.log().log_start_offset();
-            if std::mem::replace(&mut before.log_start, log_start) < log_start {
-                let highest = self.log_starts.entry(id).or_default();
-                *highest = log_start.max(*highest);
+            let log = hosted.replica.log();
+            let starts = (log.earliest_offset(), log.log_start_offset());
+            let generation = log.config().tier.map(|tier| tier.generation);
+            if (before.log_starts, before.generation) != (starts, generation) {
+                let is_new_tier = before.generation != generation && generation > Some(1);
+                (before.log_starts, before.generation) = (starts, generation);
+                self.note_start(id, starts.0, generation.is_none() || is_new_tier);
+                self.check_local_start(process, hosted)?;
             }
             if self.is_told {
                 self.tell(process, hosted);
@@ -241,17 +252,26 @@ impl Witness {
         Ok(())
     }
 
+    fn note_start(&mut self, key: PartitionKey, start: Offset, is_untiered: bool) {
+        let untiered = is_untiered.then_some(&mut self.untiered_starts);
+        for starts in untiered.into_iter().chain([&mut self.log_starts]) {
+            let highest = starts.entry(key).or_default();
+            *highest = start.max(*highest);
+        }
+    }
+
     /// Prints the state of a replica if it has changed.
     fn tell(&mut self, process: Process, hosted: &Hosted) {
         let (replica, log) = (&hosted.replica, hosted.replica.log());
         let offsets = [
+            log.earliest_offset(),
             log.log_start_offset(),
             replica.high_watermark(),
             log.synced_offset(),
             log.log_end_offset(),
         ];
         let line = format!(
-            "{process:?} {}: leader {:?}; start, high watermark, durable, end {:?}; epoch {:?}; {} bytes",
+            "{process:?} {}: leader {:?}; start, local start, high watermark, durable, end {:?}; epoch {:?}; {} bytes",
             log.topic_partition(),
             replica.known_leader().map(|(id, epoch)| (id.0, epoch.0)),
             offsets.map(|offset| offset.0),
@@ -349,7 +369,7 @@ impl Witness {
                 committed.push(Committed {
                     stored: record,
                     said_in: now.deposed.unwrap_or(epoch),
-                    log_start: start,
+                    log_start: index(log.earliest_offset()),
                 });
                 self.changes += 1;
             }
@@ -358,7 +378,12 @@ impl Witness {
     }
 
     /// At rest: a replica has what is committed, and compaction has left it the state that all records would give.
-    pub(super) fn check_replica(&mut self, process: Process, hosted: &Hosted) -> Result<(), Violation> {
+    pub(super) fn check_replica(
+        &mut self,
+        process: Process,
+        hosted: &Hosted,
+        bucket: &MemoryBucket,
+    ) -> Result<(), Violation> {
         let (key, log) = (&hosted.journal_key(), hosted.replica.log());
         let (tp, end, count) = (&key.topic_partition, log.log_end_offset(), self.count(key));
         must!(
@@ -385,7 +410,12 @@ impl Witness {
             values.map(|(at, _)| at.0).collect::<BTreeSet<i64>>()
         };
         let expected = state(&mut (0..).map(Offset).zip(self.of(key).iter().map(|it| it.stored)));
-        let found = state(&mut records(log, log.log_start_offset(), end)?.into_iter());
+        let remote = self.remote_records(bucket, hosted)?;
+        let found = state(
+            &mut remote
+                .into_iter()
+                .chain(records(log, log.log_start_offset(), end)?),
+        );
         must!(
             found == expected,
             "{tp} has its last values at {found:?} at {process:?}, instead of {expected:?}"

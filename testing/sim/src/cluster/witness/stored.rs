@@ -1,9 +1,10 @@
 //! Reads the records and bytes of a log, for comparison.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::ops::Range;
 
 use bytes::Bytes;
-use model::{LeaderEpoch, Offset, ProducerId};
+use model::{LeaderEpoch, Offset, ProducerId, TopicPartition};
 use storage::{FirstBatch, Log};
 use wire::records::{Batch, ControlRecordType, DecompressionLimit, Record, batches};
 
@@ -113,22 +114,50 @@ fn read(
 
 /// The records between two offsets.
 pub(super) fn records(log: &Log, from: Offset, upto: Offset) -> Result<Vec<(Offset, Stored)>, Violation> {
-    let (tp, mut all) = (log.topic_partition(), Vec::new());
+    let mut all = Vec::new();
     read(log, from, upto, |batch| {
-        let records = batch.records(DecompressionLimit::default()).into_iter().flatten();
-        for record in records
-            .map_while(Result::ok)
-            .filter(|it| (from..upto).contains(&it.offset))
-        {
-            let stored = Stored::of(batch, &record, model::is_internal(&tp.topic));
-            all.push((
-                record.offset,
-                stored.ok_or_else(|| Violation(format!("{tp} has a record that no client wrote")))?,
-            ));
-        }
-        Ok(())
+        add(&mut all, batch, log.topic_partition(), &(from..upto))
     })?;
     Ok(all)
+}
+
+/// The same of batches in memory.
+pub(super) fn records_in(
+    bytes: &Bytes,
+    tp: &TopicPartition,
+    offsets: Range<Offset>,
+) -> Result<Vec<(Offset, Stored)>, Violation> {
+    let mut all = Vec::new();
+    for batch in batches(bytes) {
+        let batch = batch.ok().filter(|it| it.verify_crc().is_ok());
+        add(
+            &mut all,
+            &batch.ok_or_else(|| Violation(format!("{tp} has a corrupt remote batch")))?,
+            tp,
+            &offsets,
+        )?;
+    }
+    Ok(all)
+}
+
+fn add(
+    all: &mut Vec<(Offset, Stored)>,
+    batch: &Batch,
+    tp: &TopicPartition,
+    offsets: &Range<Offset>,
+) -> Result<(), Violation> {
+    let records = batch.records(DecompressionLimit::default()).into_iter().flatten();
+    for record in records
+        .map_while(Result::ok)
+        .filter(|it| offsets.contains(&it.offset))
+    {
+        let stored = Stored::of(batch, &record, model::is_internal(&tp.topic));
+        all.push((
+            record.offset,
+            stored.ok_or_else(|| Violation(format!("{tp} has a record that no client wrote")))?,
+        ));
+    }
+    Ok(())
 }
 
 /// The batches from an offset on.

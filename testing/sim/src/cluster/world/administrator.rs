@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use controller::{CreatePartitions, CreateTopic};
-use model::{BrokerId, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE, TopicPartition};
+use model::{BrokerId, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE, TopicPartition, is_internal};
 use storage::JournalKey;
 
 use super::super::clients::GroupKind;
@@ -57,15 +57,20 @@ impl World {
 
     fn draw_change(&mut self) -> Change {
         let replicas = self.options.nodes.min(3);
-        let setup = self.config.setup;
+        let (setup, tiered) = (self.config.setup, self.config.tiered);
+        // Disabling deletes records, which a compacted topic must keep.
+        let toggles = tiered.is_some_and(|it| it.toggles) && !self.config.compacted.contains(&DATA);
         let create = |name: &str, num_partitions| {
-            let configs = match setup {
+            let mut configs = match setup {
                 Setup::PageCache if name == DATA => vec![("durability".into(), Some("pagecache".into()))],
                 Setup::Unclean if [DATA, FLEETING].contains(&name) => {
                     vec![("unclean.leader.election.enable".into(), Some("true".into()))]
                 }
                 _ => Vec::new(),
             };
+            if tiered.is_some() && !is_internal(name) {
+                configs.push(("remote.storage.enable".into(), Some("true".into())));
+            }
             CreateTopic {
                 name: name.into(),
                 num_partitions,
@@ -101,6 +106,7 @@ impl World {
                 assignments: None,
             }),
             2 => Change::DeleteTopic(FLEETING),
+            3 if toggles => Change::ToggleTiering(DATA),
             _ => Change::CreateTopics(vec![create(FLEETING, 1)]),
         }
     }

@@ -296,10 +296,13 @@ impl World {
             let tp = &key.topic_partition;
             for id in self.ids() {
                 let hosted = self.node(id).and_then(|node| node.logs.partitions.get(tp));
-                let log = hosted.map(|hosted| hosted.replica.log());
-                let Some((mut next, end)) = log.map(|log| (log.log_start_offset(), log.log_end_offset()))
-                else {
+                let Some(replica) = hosted.map(|hosted| &hosted.replica) else {
                     continue;
+                };
+                // Only the leader reads the bucket.
+                let (mut next, end) = match replica.is_leader() {
+                    true => (replica.log().earliest_offset(), replica.log().log_end_offset()),
+                    false => (replica.log().log_start_offset(), replica.log().log_end_offset()),
                 };
                 while let Some(further) = self.read_committed(id, &key, next)? {
                     next = further;

@@ -1,6 +1,7 @@
 //! A seed's life: events in the order of their time, faults among them, and then rest.
 
 mod administrator;
+mod bucket;
 mod crowd;
 mod delivery;
 mod faults;
@@ -8,6 +9,7 @@ mod operator;
 mod rest;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 
 use metadata::Image;
 use model::{BrokerEpoch, BrokerId, ProducerId};
@@ -16,16 +18,18 @@ use replication::Acks;
 use storage::{Random, SimDisk, SimFaults};
 
 use super::Options;
+use super::bucket::{CallResult, Store};
 use super::messages::{Answer, Change, Flight, Question, Ticket};
 use super::network::{Network, Place, Traffic};
 use super::node::{Alarm, Make, Node, Order, Pause, Start, first_key};
 use super::producer::Producer;
-use super::setup::{Config, Pace, Setup};
+use super::setup::{Config, Pace, Setup, Tiered};
 use super::witness::Witness;
 use super::works::Works;
 use crate::records::{BEGINNING_MS, DATA, FLEETING};
 use crate::report::{Moment, Report};
 use crate::violation::{Halt, Violation, must};
+use bucket::Caller;
 use crowd::Crowd;
 use faults::{Ambush, End};
 use operator::{Operator, Work, moved};
@@ -129,6 +133,9 @@ enum Event {
     Operate(Work),
     /// A process gets a disk in the place of one that has failed.
     Mount(BrokerId, u64, usize),
+    BucketRequest(Option<Caller>, Box<tiering::Request>),
+    BucketResult(Caller, Box<CallResult>),
+    DisturbBucket,
 }
 
 pub(super) struct World {
@@ -144,6 +151,7 @@ pub(super) struct World {
     number: u64,
     hosts: BTreeMap<BrokerId, Host>,
     network: Network,
+    store: Arc<Store>,
     pace: Pace,
     asked: BTreeMap<Ticket, Asked>,
     /// The newest metadata that any node ever had.
@@ -188,7 +196,17 @@ impl World {
             .into_iter()
             .chain([(DATA, 1), (DATA, 1), (FLEETING, 0)]);
         let crowd = Crowd::new(setup, options.planted, &mut random);
-        let config = Config::draw(options.nodes, (setup, works, pace), crowd.kind, &mut random);
+        let tiered = Tiered::draw(
+            setup,
+            options.planted,
+            &mut Random::new(seed.rotate_left(32) ^ 1 << 31),
+        );
+        let config = Config::draw(
+            options.nodes,
+            (setup, works, pace),
+            (crowd.kind, tiered),
+            &mut random,
+        );
         let producer = |(number, place): (u64, _)| {
             // Some do not wait for others, so that leaders are ahead of their followers.
             let acks = if number % 3 == 2 { Acks::Leader } else { Acks::All };
@@ -203,6 +221,7 @@ impl World {
             number: 0,
             hosts,
             network: Network::new(pace.network_ms),
+            store: Arc::default(),
             pace,
             asked: BTreeMap::new(),
             metadata: Image::default(),
@@ -248,6 +267,10 @@ impl World {
         self.gather(lasts_ms);
         self.post(head_start_ms, Event::Disturb);
         self.begin_works(head_start_ms);
+        if self.config.tiered.is_some_and(|it| it.has_outages) {
+            let after_ms = head_start_ms + self.within(6_000);
+            self.post(after_ms, Event::DisturbBucket);
+        }
         let (slow_from, until) = (self.now_ms + head_start_ms, self.now_ms + lasts_ms);
         while self.now_ms < slow_from {
             self.next()?;
@@ -318,7 +341,10 @@ impl World {
         );
         self.now_ms = at.max(self.now_ms);
         let process = match &event {
-            Event::Question(id, ..) | Event::Alarm(id, ..) | Event::Died(id, ..) => Some(*id),
+            Event::Question(id, ..)
+            | Event::Alarm(id, ..)
+            | Event::Died(id, ..)
+            | Event::BucketResult((id, ..), _) => Some(*id),
             Event::Answer(ticket, _) => match self.asked.get(ticket).map(|asked| asked.asker) {
                 Some(Asker::Node { id, .. }) => Some(id),
                 _ => None,
@@ -370,6 +396,12 @@ impl World {
             Event::Disturb => self.disturb(),
             Event::Strike(id) => self.strike(id),
             Event::Operate(work) => self.operate(work),
+            Event::BucketRequest(caller, request) => self.apply_in_bucket(caller, &request),
+            Event::BucketResult(caller, result) => self.bucket_responded(caller, *result),
+            Event::DisturbBucket => {
+                self.disturb_bucket();
+                Ok(())
+            }
             Event::Mount(id, life, slot) => {
                 self.mount(id, life, slot);
                 Ok(())
@@ -412,6 +444,7 @@ impl World {
             if after.is_some() && after != before && std::mem::replace(&mut self.had_fleeting_topic, true) {
                 self.report.coverage.note(Moment::TopicRecreated);
             }
+            self.witness.learn_tiers(image, self.config.compacted);
             self.metadata = image.clone();
         }
         if self.config.works.voters.is_some() {
@@ -429,6 +462,7 @@ impl World {
                 Order::Happened(
                     Moment::Truncated
                         | Moment::LogRestarted
+                        | Moment::ResumedFromTier
                         | Moment::Reassigned
                         | Moment::Returned
                         | Moment::Rebuilt
@@ -463,6 +497,7 @@ impl World {
                     .retain(|_, it| it.asker != Asker::Node { id, life } || !it.flight.is_same(&flight));
             }
             Order::Answer(ticket, answer) => self.respond(id, ticket, answer),
+            Order::CallBucket(call, request) => self.call_bucket((id, life, call), request),
             Order::Wake(alarm, pause) => {
                 let after_ms = match (pause, self.hosts.get(&id)) {
                     (Pause::Ms(after_ms), _) => after_ms,
@@ -522,6 +557,7 @@ impl World {
             disks: &host.disks,
             metadata_disk: host.metadata_disk.as_ref().unwrap_or(&host.disks[0]),
             config: &self.config,
+            store: &self.store,
             entropy,
         };
         match Node::start(start, now_ms) {

@@ -12,6 +12,7 @@ impl World {
     pub(super) fn come_to_rest(&mut self) -> Result<(), Violation> {
         self.rests = true;
         self.network.heal();
+        self.store.set_down(false);
         // What failed may come to light later.
         let faulty = self.hosts.iter().filter(|(_, host)| host.faults.is_some());
         for id in faulty.map(|(id, _)| *id).collect::<Vec<_>>() {
@@ -59,7 +60,7 @@ impl World {
         let all_are_served = self.producers.iter().all(Producer::is_idle);
         let of_nodes = self.unrest_of_nodes().or_else(|| self.unrest_of_voters());
         of_nodes.or_else(|| match all_are_served {
-            true => self.crowd_unrest(),
+            true => self.crowd_unrest().or_else(|| self.unrest_of_bucket()),
             false => Some("a producer waits".to_owned()),
         })
     }
@@ -116,7 +117,8 @@ impl World {
             .filter_map(|host| Some((host.node.as_ref()?, host.life)))
         {
             for (tp, hosted) in &node.logs.partitions {
-                self.witness.check_replica((node.id, life), hosted)?;
+                self.witness
+                    .check_replica((node.id, life), hosted, &self.store.objects)?;
                 let log = hosted.replica.log();
                 let next = nodes()
                     .filter(|other| other.id > node.id)

@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use broker_replicas::{FetchAnswer, PartitionAnswer, PartitionError, TopicKey};
 use model::acl::Operation;
 use model::{ErrorCode, Uuid};
-use replication::Fetched;
+use node::follower::tier;
+use replication::{FetchRefused, Fetched};
 use wire::Records;
 use wire::messages::fetch::{
     AbortedTransaction, EpochEndOffset, FetchRequest, FetchResponse, FetchTopic, FetchableTopicResponse,
@@ -21,6 +22,7 @@ const LEADER_VERSION: i16 = 16;
 pub(super) fn response(answer: FetchAnswer, guide: &Guide) -> FetchResponse {
     let mut topics: Vec<FetchableTopicResponse> = Vec::new();
     let mut leaders = BTreeSet::new();
+    let is_for_follower = answer.is_for_follower;
     for answer in answer.partitions {
         let PartitionAnswer {
             key,
@@ -36,7 +38,7 @@ pub(super) fn response(answer: FetchAnswer, guide: &Guide) -> FetchResponse {
             TopicKey::Id(id) => Named::Id(*id),
         };
         let mut data = match result {
-            Ok(fetched) => found(key.partition, fetched),
+            Ok(fetched) => found(key.partition, fetched, is_for_follower),
             Err(PartitionError::Unknown) => failed(key.partition, guide.missing(named, key.partition)),
             // The round knew no name to ask the rules for.
             Err(PartitionError::UnknownId) => {
@@ -46,7 +48,7 @@ pub(super) fn response(answer: FetchAnswer, guide: &Guide) -> FetchResponse {
                     refused.unwrap_or_else(|| guide.missing(named, key.partition)),
                 )
             }
-            Err(error) => failed(key.partition, error.code()),
+            Err(error) => refused(key.partition, &error),
         };
         data.preferred_read_replica = preferred_read_replica.map_or(-1, |id| id.0);
         if guide.version >= LEADER_VERSION
@@ -83,7 +85,7 @@ fn is_led_elsewhere(data: &PartitionData) -> bool {
     codes.iter().any(|code| *code as i16 == data.error_code)
 }
 
-fn found(index: i32, fetched: Fetched) -> PartitionData {
+fn found(index: i32, fetched: Fetched, is_for_follower: bool) -> PartitionData {
     let aborted = fetched.aborted.map(|aborted| {
         let transactions = aborted.iter().map(|aborted| AbortedTransaction {
             producer_id: aborted.producer_id.0,
@@ -95,7 +97,7 @@ fn found(index: i32, fetched: Fetched) -> PartitionData {
         epoch: end.leader_epoch.0,
         end_offset: end.end_offset.0,
     });
-    PartitionData {
+    let mut data = PartitionData {
         partition_index: index,
         high_watermark: fetched.seen.high_watermark.0,
         last_stable_offset: fetched.seen.last_stable_offset.0,
@@ -104,7 +106,17 @@ fn found(index: i32, fetched: Fetched) -> PartitionData {
         records: Some(fetched.records),
         diverging_epoch: diverging.unwrap_or_default(),
         ..PartitionData::default()
+    };
+    tier::write_marks(&mut data, fetched.seen.tier.filter(|_| is_for_follower));
+    data
+}
+
+fn refused(index: i32, error: &PartitionError) -> PartitionData {
+    let mut data = failed(index, error.code());
+    if let PartitionError::Refused(FetchRefused::MovedToTier(generation, state)) = error {
+        tier::write_remote_state(&mut data, *generation, state);
     }
+    data
 }
 
 /// Offsets are unknown where there is an error; the records are empty, for clients that cannot read null.

@@ -47,7 +47,9 @@ pub(super) fn refused(index: i32, refusal: Refusal) -> PartitionProduceResponse 
 pub(super) fn not_appended(index: i32, refused: &AppendRefused) -> PartitionProduceResponse {
     let faults = match refused {
         AppendRefused::Log(error) => error.record_faults(),
-        AppendRefused::Leader(_) | AppendRefused::NotEnoughReplicas { .. } => &[],
+        AppendRefused::Leader(_) | AppendRefused::NotEnoughReplicas { .. } | AppendRefused::ReadReplica => {
+            &[]
+        }
     };
     let fault = |fault: &storage::RecordFault| BatchIndexAndErrorMessage {
         batch_index: fault.index,

@@ -8,7 +8,7 @@ use model::{ErrorCode, LeaderEpoch, Offset};
 use node::share::{Command, Context, Outcome, SessionOrder, ShareLeader, epoch_starts};
 use replication::{Fetch, Isolation, Replica, Source};
 use share::{Acknowledgement, AcquireMode, Acquired, Ask, Content, Outline, Rules};
-use storage::{FirstBatch, JournalKey};
+use storage::{FirstBatch, JournalKey, LogOutline};
 
 use super::super::{Answer, Moment, Node, Order, Ticket};
 use super::persister::Sender;
@@ -93,6 +93,8 @@ impl Node {
         let Some((replica, led_in)) = replica.and_then(|it| Some((it, it.leader_epoch()?))) else {
             return self.answer(ticket, Answer::Elsewhere);
         };
+        let partition = (key.topic_id, key.topic_partition.partition);
+        let outline = |fetch: &Fetch, end| self.tiering.outline(partition, replica, fetch, end);
         let shared = self.coordinators.shared.entry(key).or_insert_with(|| Shared {
             led_in,
             leader: ShareLeader::new(led_in),
@@ -110,7 +112,7 @@ impl Node {
             });
         let acquired = acquire(
             &mut shared.leader,
-            replica,
+            (replica, outline),
             (member, session as SessionOrder + 1),
             now_ms,
         );
@@ -243,28 +245,28 @@ impl Node {
             .get(key)
             .and_then(|it| it.leader.serving());
         let start = loaded.map_or(0, |partition| partition.figures().start_offset);
-        Offset(start).max(log.log_start_offset()) == log.log_end_offset()
+        Offset(start).max(log.earliest_offset()) == log.log_end_offset()
     }
 }
 
 /// Gives a member what is free among the records of committed transactions, and those of none.
 fn acquire(
     leader: &mut ShareLeader<Ticket, ErrorCode>,
-    replica: &Replica<u64, u64>,
+    (replica, outline): (&Replica<u64, u64>, impl Fn(&Fetch, Offset) -> Option<LogOutline>),
     (member, session): (Arc<str>, SessionOrder),
     now_ms: i64,
 ) -> Option<Vec<Acquired>> {
     let (wanted, log) = (leader.wanted(session, RECORDS, &RULES).ok()??, replica.log());
-    let plan = replica.plan_fetch(&Fetch {
-        offset: Offset(wanted.start).clamp(log.log_start_offset(), log.log_end_offset()),
+    let fetch = Fetch {
+        offset: Offset(wanted.start).clamp(log.earliest_offset(), log.log_end_offset()),
         max_bytes: 1 << 16,
         first_batch: FirstBatch::Whole,
         isolation: Isolation::ReadCommitted,
         source: Source::Leader,
         current_leader_epoch: None,
         last_fetched_epoch: None,
-    });
-    let (outline, _) = plan.and_then(|plan| plan.outline(Offset(wanted.end))).ok()?;
+    };
+    let outline = outline(&fetch, Offset(wanted.end))?;
     let batches = outline.batches.iter().map(|batch| Outline {
         offsets: batch.offsets.start.0..batch.offsets.end.0,
         content: match batch.has_records {

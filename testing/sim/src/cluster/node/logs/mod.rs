@@ -252,7 +252,7 @@ impl Logs {
         image: &Image,
     ) -> Result<Hosted, Halt> {
         let (tp, mut fault) = (&key.topic_partition, None);
-        let (config, durability) = (self.config.log_of(tp), self.durability(image, &tp.topic));
+        let (config, durability) = (self.config.log_of(image, tp), self.durability(image, &tp.topic));
         let log = recovery.open(folder, key, config, durability, |_, report| {
             fault = report
                 .journal_fault
@@ -287,9 +287,12 @@ impl Logs {
         if self.get(key).is_none()
             && let Some(slot) = self.slot_for(image, key)
         {
-            let log =
-                self.checkpointed(slot)?
-                    .create_log(&tp, topic.id, self.config.log_of(&tp), log_time(now_ms));
+            let log = self.checkpointed(slot)?.create_log(
+                &tp,
+                topic.id,
+                self.config.log_of(image, &tp),
+                log_time(now_ms),
+            );
             self.partitions
                 .insert(tp, Hosted::new(log.map_err(halt)?, topic.id, slot, Offset::ZERO));
             self.offline.remove(&key);
@@ -298,6 +301,10 @@ impl Logs {
         let Some(hosted) = find(&mut self.partitions, key) else {
             return Ok(());
         };
+        if self.config.tiered.is_some() {
+            let config = self.config.log_of(image, hosted.replica.log().topic_partition());
+            hosted.replica.set_log_config(config);
+        }
         if !self.counts_cache {
             hosted.early.permit(durability).map_err(halt)?;
         }

@@ -257,6 +257,12 @@ impl Logs {
             .for_each(|(dir, dirty)| dir.journal.to_flush.extend(dirty));
     }
 
+    pub(in super::super) fn flush_log_soon(&mut self, key: PartitionKey) {
+        if let Some(slot) = self.get(key).map(|hosted| hosted.slot) {
+            self.flush_soon(slot);
+        }
+    }
+
     /// Begins the checkpointer's next activity if it is idle. Returns whether that needs [`Logs::end_flush`].
     pub(in super::super) fn begin_flush(&mut self, slot: usize, now_ms: i64) -> bool {
         let Some(dir) = self.slots.get_mut(slot).and_then(|slot| slot.dir.as_mut()) else {
@@ -373,6 +379,7 @@ impl Logs {
         self.happened.extend(match truncation {
             Truncation::To(offset) => (offset < asked.1).then_some(Moment::Truncated),
             Truncation::RestartAt(_) => Some(Moment::LogRestarted),
+            Truncation::Resume(..) => Some(Moment::ResumedFromTier),
         });
         if let Some(loss) = loss.filter(|_| !self.config.may_lose()) {
             self.failure = Some(Halt(format!(

@@ -1,0 +1,484 @@
+//! The one task of a partition's leader that changes the bucket. Kafka: `RLMCopyTask` and `RLMExpirationTask`.
+//!
+//! The host repeats three calls: [`Task::observe`] under the replica's lock, [`Task::next_step`], and [`Task::run`] without the
+//! lock. Objects are uploaded by one step and enter the manifest by the next, so a leader that was deposed in between, and whose
+//! files may have been truncated, commits nothing.
+
+mod compaction;
+mod plan;
+mod upload;
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use metadata::image::Tier;
+use model::{LeaderEpoch, Offset};
+use planted::Plant;
+use replication::{Replica, TierLeader, Woken};
+use storage::{CleanerLimits, EpochStart, Random, RemoteState};
+
+use crate::bucket::{Bucket, Request, Response, Version};
+use crate::error::TierError;
+use crate::manifest::{Manifest, Page, RemoteSegment, View, Writer};
+use crate::names::{Name, PartitionDir};
+use crate::store::{encode, encode_page, load_manifest, unreferenced};
+use compaction::Pass;
+
+/// The backoff after the first failure. It doubles up to the next constant.
+const BACKOFF_MIN_MS: i64 = 100;
+const BACKOFF_MAX_MS: i64 = 5_000;
+
+/// Sizes and intervals. Tests and the simulator make them small.
+#[derive(Clone, Copy, Debug)]
+pub struct Limits {
+    /// A block is closed at this size.
+    pub block_bytes: usize,
+    /// A piece stays within this size, unless one batch is larger.
+    pub piece_bytes: usize,
+    /// The number of entries in a page. The manifest itself has up to twice as many.
+    pub page_segments: usize,
+    /// `remote.log.manager.task.interval.ms`.
+    pub interval_ms: i64,
+    /// The time between two sweeps when nothing fails.
+    pub sweep_interval_ms: i64,
+    /// The memory of a compaction.
+    pub cleaner: CleanerLimits,
+}
+
+impl Default for Limits {
+    fn default() -> Limits {
+        Limits {
+            block_bytes: 256 << 10,
+            piece_bytes: 8 << 20,
+            page_segments: 500,
+            interval_ms: 30_000,
+            sweep_interval_ms: 86_400_000,
+            cleaner: CleanerLimits {
+                map_bytes: 128 << 20,
+                load_factor: 0.9,
+                read_bytes: 0,
+            },
+        }
+    }
+}
+
+/// What a task does next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Step {
+    /// Reads the manifest.
+    Load,
+    /// Rewrites the manifest under this leader's name, so that no earlier swap can succeed any more.
+    Fence,
+    /// Reads the state with which the log continues the manifest.
+    Adopt,
+    /// The host syncs the log: the bucket must not get ahead of the disk.
+    Sync,
+    /// Uploads a segment.
+    Upload(Range<Offset>),
+    /// Adds what was uploaded to the manifest.
+    Commit,
+    /// Raises the log start offset.
+    Trim(Offset),
+    /// Deletes the objects whose `file.delete.delay.ms` is over.
+    DeleteGarbage,
+    /// Does a part of a compaction.
+    Compact,
+    /// Deletes the objects that no manifest names.
+    Sweep,
+    /// Reports that the log contradicts the manifest.
+    Halt,
+}
+
+/// What a step has done, as far as the host acts on it or reports it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Done {
+    /// Nothing of the kind.
+    Nothing,
+    /// The host replaces the log with an empty one in this state.
+    Restart(Box<RemoteState>),
+    /// The host syncs the log.
+    Sync,
+    /// The manifest has a new segment. Records that no replica uploaded are missing from `gap_from` up to it.
+    Uploaded {
+        /// The segment.
+        segment: RemoteSegment,
+        /// The end of the manifest before, if the segment does not start there.
+        gap_from: Option<Offset>,
+    },
+    /// The log starts at this offset.
+    Trimmed(Offset),
+    /// A compaction has reached this offset.
+    Compacted(Offset),
+    /// This many orphans were deleted.
+    Swept(usize),
+}
+
+/// What this leader may do with the manifest that it has.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Access {
+    /// It has none, or the outcome of a swap is unknown.
+    Unknown,
+    /// It was read at this version, or does not exist.
+    Loaded(Option<Version>),
+    /// This leader wrote this version, and has no swap in flight.
+    Fenced(Version),
+}
+
+/// See the module. It ends with its leader epoch.
+#[derive(Debug)]
+pub struct Task {
+    tier: Tier,
+    limits: Limits,
+    random: Random,
+    view: Arc<View>,
+    has_view: bool,
+    access: Access,
+    /// A segment that waits for [`Step::Commit`].
+    staged: Option<RemoteSegment>,
+    pass: Option<Box<Pass>>,
+    /// When each kind of work may run next.
+    retry_ms: i64,
+    poll_ms: i64,
+    garbage_ms: i64,
+    compact_ms: i64,
+    sweep_ms: i64,
+    failures: u32,
+    /// The last failure of the steps that uploads depend on, and of each of the others.
+    errors: [Option<TierError>; 4],
+}
+
+impl Task {
+    /// `seed` makes the names of its objects unique.
+    pub fn new(tier: Tier, partition: i32, leader_epoch: LeaderEpoch, limits: Limits, seed: u64) -> Task {
+        Task {
+            view: Arc::new(View {
+                dir: PartitionDir::new(&tier.location, partition),
+                leader_epoch,
+                is_read_replica: tier.is_read_replica,
+                manifest: Manifest::default(),
+            }),
+            has_view: false,
+            tier,
+            limits,
+            random: Random::new(seed),
+            access: Access::Unknown,
+            staged: None,
+            pass: None,
+            retry_ms: 0,
+            poll_ms: 0,
+            garbage_ms: 0,
+            compact_ms: 0,
+            sweep_ms: i64::MAX,
+            failures: 0,
+            errors: Default::default(),
+        }
+    }
+
+    /// The manifest for readers. The host must publish it before it calls [`Task::observe`], which lets local segments go.
+    pub fn view(&self) -> Option<&Arc<View>> {
+        self.has_view.then_some(&self.view)
+    }
+
+    /// Why the partition's tiering does not work, if it does not.
+    pub fn error(&self) -> Option<&TierError> {
+        self.errors.iter().flatten().next()
+    }
+
+    /// Whether it holds the memory of a compaction.
+    pub fn is_compacting(&self) -> bool {
+        self.pass.is_some()
+    }
+
+    fn writer(&self) -> Writer {
+        Writer {
+            term: self.tier.term,
+            leader_epoch: self.view.leader_epoch,
+        }
+    }
+
+    /// Tells the replica what the manifest covers, and returns its state; `None` when the task has to end.
+    pub fn observe<P, F: Clone>(
+        &self,
+        replica: &mut Replica<P, F>,
+        now_ms: i64,
+        woken: &mut Vec<Woken<P, F>>,
+    ) -> Option<TierLeader> {
+        if replica.leader_epoch() != Some(self.view.leader_epoch)
+            || !replica.has_tier_generation(self.tier.generation)
+        {
+            return None;
+        }
+        if self.has_view && self.matches(replica.log()) {
+            replica.set_remote_range(self.view.manifest.offsets(), woken);
+            if self.tier.is_read_replica || matches!(self.access, Access::Fenced(_)) {
+                replica.manifest_adopted();
+            }
+        }
+        replica.tier_leader(now_ms)
+    }
+
+    fn matches(&self, log: &storage::LogReader) -> bool {
+        match self.tier.is_read_replica {
+            true => log.log_end_offset() == self.view.manifest.end,
+            false => self.view.manifest.is_prefix_of(log),
+        }
+    }
+
+    /// Runs a step that [`Task::next_step`] chose for this `leader`. After an error the task backs off by itself.
+    pub async fn run(
+        &mut self,
+        step: Step,
+        bucket: &dyn Bucket,
+        leader: &TierLeader,
+        now_ms: i64,
+    ) -> Result<Done, TierError> {
+        let due_ms = now_ms.saturating_add(leader.config.file_delete_delay_ms);
+        let result = match &step {
+            Step::Load => self.load(bucket, leader, now_ms).await,
+            Step::Fence => self.fence(bucket, due_ms).await,
+            Step::Adopt => self.adopt(bucket).await,
+            Step::Sync => Ok(Done::Sync),
+            Step::Upload(offsets) => self.upload(bucket, leader, offsets.clone(), now_ms).await,
+            Step::Commit => self.commit(bucket, leader, due_ms).await,
+            Step::Trim(start) => self.trim(bucket, leader, *start, due_ms).await,
+            Step::DeleteGarbage => self.delete_garbage(bucket, now_ms).await,
+            Step::Compact => self.compact(bucket, leader, now_ms).await,
+            Step::Sweep => self.sweep(bucket, now_ms).await,
+            Step::Halt => Err(TierError::Diverged {
+                key: self.view.dir.manifest(),
+                end: self.view.manifest.end,
+            }),
+        };
+        self.finish(&step, result.as_ref().err(), now_ms, due_ms);
+        result
+    }
+
+    /// A failed deletion or compaction holds up nothing else.
+    fn finish(&mut self, step: &Step, error: Option<&TierError>, now_ms: i64, due_ms: i64) {
+        let later_ms = now_ms.saturating_add(self.limits.interval_ms);
+        let backoff_ms = now_ms.saturating_add((BACKOFF_MIN_MS << self.failures.min(16)).min(BACKOFF_MAX_MS));
+        let [essential, garbage, compaction, sweep] = &mut self.errors;
+        let (slot, next_ms, failed_ms) = match step {
+            Step::DeleteGarbage => (garbage, &mut self.garbage_ms, later_ms),
+            Step::Compact => (compaction, &mut self.compact_ms, later_ms),
+            Step::Sweep => (sweep, &mut self.sweep_ms, later_ms),
+            _ => (essential, &mut self.retry_ms, backoff_ms),
+        };
+        // Reading a manifest again is no progress while it cannot be written.
+        let is_progress = error.is_none() && (*step != Step::Load || self.tier.is_read_replica);
+        if is_progress {
+            (*slot, self.failures) = (None, 0);
+        }
+        if let Some(error) = error {
+            (*slot, *next_ms, self.failures) =
+                (Some(error.clone()), failed_ms, self.failures.saturating_add(1));
+        }
+        if error.is_some() && matches!(step, Step::Upload(_) | Step::Compact) {
+            (self.pass, self.sweep_ms) = (None, self.sweep_ms.min(due_ms));
+        }
+        if matches!(step, Step::Sync | Step::Adopt) {
+            self.retry_ms = self.retry_ms.max(now_ms.saturating_add(BACKOFF_MIN_MS));
+        }
+    }
+
+    fn set_manifest(&mut self, manifest: Manifest) {
+        Arc::make_mut(&mut self.view).manifest = manifest;
+        self.has_view = true;
+    }
+
+    fn new_name(&mut self, base_offset: Offset) -> Name {
+        Name {
+            base_offset,
+            writer: self.writer(),
+            nonce: self.random.bits(),
+        }
+    }
+
+    async fn load(
+        &mut self,
+        bucket: &dyn Bucket,
+        leader: &TierLeader,
+        now_ms: i64,
+    ) -> Result<Done, TierError> {
+        let dir = self.view.dir.clone();
+        let (manifest, version) = match load_manifest(bucket, &dir, Some(&self.view.manifest)).await? {
+            Some((manifest, _)) if manifest.is_deleted => return Err(TierError::Deleted(dir.manifest())),
+            Some((manifest, version)) => (manifest, Some(version)),
+            None => (self.first_manifest(bucket, leader).await?, None),
+        };
+        let is_later = manifest.writer > self.writer() && !Plant::TierIgnoresWriter.is_planted();
+        if is_later && !self.tier.is_read_replica {
+            return Err(match manifest.writer.term > self.tier.term {
+                true => TierError::TakenOver(dir.manifest()),
+                false => TierError::Superseded(manifest.writer.leader_epoch),
+            });
+        }
+        self.set_manifest(manifest);
+        (self.access, self.poll_ms) = (
+            Access::Loaded(version),
+            now_ms.saturating_add(self.limits.interval_ms),
+        );
+        Ok(Done::Nothing)
+    }
+
+    /// A manifest is written before any segment. Segments without one must not be swept as orphans.
+    async fn first_manifest(&self, bucket: &dyn Bucket, leader: &TierLeader) -> Result<Manifest, TierError> {
+        let (dir, log) = (&self.view.dir, leader.log.reader());
+        let objects = bucket.list_objects(dir.as_str()).await?;
+        if objects.iter().any(|object| Name::of_object(object).is_some()) || self.view.manifest.counter > 0 {
+            return Err(TierError::corrupt(&dir.manifest(), "it does not exist any more"));
+        }
+        Ok(Manifest::starting_at(log.log_start_offset()))
+    }
+
+    async fn fence(&mut self, bucket: &dyn Bucket, due_ms: i64) -> Result<Done, TierError> {
+        self.swap(bucket, self.view.manifest.clone()).await?;
+        // An earlier leader, or a swap that failed, may have left objects behind.
+        self.sweep_ms = self.sweep_ms.min(due_ms);
+        Ok(Done::Nothing)
+    }
+
+    /// After any failure the swap may still be applied, so the manifest is loaded and fenced again before anything else.
+    async fn swap(&mut self, bucket: &dyn Bucket, mut manifest: Manifest) -> Result<(), TierError> {
+        let before = std::mem::replace(&mut self.access, Access::Unknown);
+        let expected = match &before {
+            Access::Loaded(version) => version.clone(),
+            Access::Fenced(version) => Some(version.clone()),
+            Access::Unknown => None,
+        };
+        (manifest.counter, manifest.writer) = (manifest.counter + 1, self.writer());
+        let (key, pass) = (self.view.dir.manifest(), self.pass.take());
+        let body = encode(&key, &manifest)?;
+        let swapped = match Plant::TierOverwrites.is_planted() {
+            true => bucket.call(Request::Put(key, body)).await.map(|it| match it {
+                Response::Written(version) => version,
+                _ => Version::default(),
+            }),
+            false => bucket.swap(&key, body, expected).await,
+        };
+        if swapped.is_err() && Plant::TierTrustsFailure.is_planted() && matches!(before, Access::Fenced(_)) {
+            (self.access, self.sweep_ms) = (before, 0);
+        }
+        (self.access, self.pass) = (Access::Fenced(swapped?), pass);
+        self.set_manifest(manifest);
+        Ok(())
+    }
+
+    async fn commit(
+        &mut self,
+        bucket: &dyn Bucket,
+        leader: &TierLeader,
+        due_ms: i64,
+    ) -> Result<Done, TierError> {
+        let (Some(segment), mut manifest) = (self.staged.take(), self.view.manifest.clone()) else {
+            return Ok(Done::Nothing);
+        };
+        let (base_offset, end) = (segment.offsets().start, manifest.end);
+        let done = match base_offset >= end {
+            true => {
+                manifest.append(segment, leader.log.reader());
+                let gap_from = (end < base_offset).then_some(end);
+                Done::Uploaded { segment, gap_from }
+            }
+            false => {
+                manifest.replace(segment, due_ms);
+                self.end_group(&mut manifest)
+            }
+        };
+        if let Err(error) = self.write_page(bucket, &mut manifest).await {
+            (self.pass, self.sweep_ms) = (None, self.sweep_ms.min(due_ms));
+            return Err(error);
+        }
+        self.swap(bucket, manifest).await.map(|()| done)
+    }
+
+    /// Moves the oldest entries into a page when the manifest has too many.
+    async fn write_page(&mut self, bucket: &dyn Bucket, manifest: &mut Manifest) -> Result<(), TierError> {
+        let (count, segments) = (self.limits.page_segments, Arc::clone(&manifest.segments));
+        let runs = segments.chunk_by(|a, b| manifest.is_paged(a) == manifest.is_paged(b));
+        let mut inline = runs.filter(|run| run.first().is_some_and(|it| !manifest.is_paged(it)));
+        let paged = inline
+            .find(|run| run.len() >= 2 * count)
+            .and_then(|run| run.get(..count));
+        let Some((paged, (first, last))) = paged.and_then(|it| Some((it, it.first().zip(it.last())?))) else {
+            return Ok(());
+        };
+        let name = self.new_name(first.name.base_offset);
+        let key = self.view.dir.page(name);
+        bucket.put(&key, encode_page(&key, paged)?).await?;
+        let place = manifest.pages.partition_point(|page| page.end < last.end);
+        manifest.pages.insert(place, Page { name, end: last.end });
+        Ok(())
+    }
+
+    async fn trim(
+        &mut self,
+        bucket: &dyn Bucket,
+        leader: &TierLeader,
+        start: Offset,
+        due_ms: i64,
+    ) -> Result<Done, TierError> {
+        let mut manifest = self.view.manifest.clone();
+        manifest.trim(start, leader.log.reader(), due_ms);
+        self.swap(bucket, manifest).await.map(|()| Done::Trimmed(start))
+    }
+
+    /// The entries leave the stored manifest with its next swap. A later leader that finds them deletes them again.
+    async fn delete_garbage(&mut self, bucket: &dyn Bucket, now_ms: i64) -> Result<Done, TierError> {
+        let due = self.view.manifest.garbage.iter().filter(|it| it.due_ms <= now_ms);
+        bucket
+            .delete(due.flat_map(|it| it.keys(&self.view.dir)).collect())
+            .await?;
+        Arc::make_mut(&mut self.view)
+            .manifest
+            .garbage
+            .retain(|it| it.due_ms > now_ms);
+        Ok(Done::Nothing)
+    }
+
+    /// No later manifest can name an object of this or an earlier writer that the fenced one does not name. No clock is needed.
+    async fn sweep(&mut self, bucket: &dyn Bucket, now_ms: i64) -> Result<Done, TierError> {
+        let dir = &self.view.dir;
+        let mut orphans = unreferenced(&self.view.manifest, bucket.list_objects(dir.as_str()).await?);
+        orphans.retain(|(_, writer)| *writer <= self.writer() || Plant::TierSweepsLaterWriters.is_planted());
+        bucket
+            .delete(orphans.iter().map(|(object, _)| dir.key(object)).collect())
+            .await?;
+        self.sweep_ms = now_ms.saturating_add(self.limits.sweep_interval_ms);
+        Ok(Done::Swept(orphans.len()))
+    }
+
+    /// The bucket wins against a leader that has not served yet: only what was never uploaded is lost.
+    async fn adopt(&mut self, bucket: &dyn Bucket) -> Result<Done, TierError> {
+        let View { dir, manifest, .. } = &*self.view;
+        let mut state = RemoteState {
+            log_start_offset: manifest.start,
+            offset: manifest.end,
+            ..RemoteState::default()
+        };
+        if self.tier.is_read_replica {
+            state.epochs.push(EpochStart {
+                leader_epoch: LeaderEpoch(0),
+                start_offset: manifest.start,
+            });
+            return Ok(Done::Restart(Box::new(state)));
+        }
+        if manifest.last_epoch >= Some(self.view.leader_epoch) {
+            let cause = "it has a later leader epoch than the topic; delete the topic and restore it again";
+            return Err(TierError::corrupt(&dir.manifest(), cause));
+        }
+        state.epochs.clone_from(&manifest.epochs);
+        // Another cluster's producer ids mean nothing here.
+        if let Some(last) = manifest
+            .segments
+            .last()
+            .filter(|it| it.name.writer.term == self.tier.term)
+        {
+            state.producers = last.load_producers(bucket, dir).await?;
+            state
+                .close_transactions()
+                .map_err(|error| TierError::corrupt(&last.last_piece(dir), error))?;
+        }
+        Ok(Done::Restart(Box::new(state)))
+    }
+}

@@ -1,0 +1,93 @@
+//! Chooses the next step of a task, from memory alone.
+
+use std::ops::Range;
+
+use model::Offset;
+use replication::TierLeader;
+use storage::TierMode;
+
+use super::{Access, Step, Task};
+
+impl Task {
+    /// What is to be done now, if anything.
+    pub fn next_step(&self, leader: &TierLeader, now_ms: i64) -> Option<Step> {
+        if now_ms < self.retry_ms {
+            return None;
+        }
+        let matches = self.matches(leader.log.reader());
+        match &self.access {
+            Access::Unknown => Some(Step::Load),
+            _ if self.tier.is_read_replica && !matches => Some(Step::Adopt),
+            _ if self.tier.is_read_replica => (now_ms >= self.poll_ms).then_some(Step::Load),
+            Access::Loaded(_) => Some(Step::Fence),
+            Access::Fenced(_) if matches => self.next_change(leader, now_ms),
+            Access::Fenced(_) if leader.awaits_manifest => Some(Step::Adopt),
+            Access::Fenced(_) => Some(Step::Halt),
+        }
+    }
+
+    fn next_change(&self, leader: &TierLeader, now_ms: i64) -> Option<Step> {
+        let manifest = &self.view.manifest;
+        if self.staged.is_some() {
+            return Some(Step::Commit);
+        }
+        let once_synced = |end: Offset, step| match end <= leader.synced_end.max(manifest.end) {
+            true => step,
+            false => Step::Sync,
+        };
+        let start = self.wanted_start(leader, now_ms);
+        if start > manifest.start {
+            return Some(once_synced(start, Step::Trim(start)));
+        }
+        if now_ms >= self.garbage_ms && manifest.garbage.iter().any(|it| it.due_ms <= now_ms) {
+            return Some(Step::DeleteGarbage);
+        }
+        if now_ms >= self.sweep_ms {
+            return Some(Step::Sweep);
+        }
+        match self.next_upload(leader, now_ms) {
+            Some(offsets) => Some(once_synced(offsets.end, Step::Upload(offsets))),
+            None => {
+                (now_ms >= self.compact_ms && self.wants_compaction(leader, now_ms)).then_some(Step::Compact)
+            }
+        }
+    }
+
+    /// Where DeleteRecords and retention start the log. Each byte counts once: remote, or local above the manifest's end.
+    fn wanted_start(&self, leader: &TierLeader, now_ms: i64) -> Offset {
+        let (manifest, config, log) = (&self.view.manifest, &leader.config, leader.log.reader());
+        let mut start = manifest.start.max(leader.delete_upto);
+        if manifest.segments.is_empty() {
+            // Before tiering was enabled, each replica applied retention by itself.
+            start = start.max(log.log_start_offset());
+        }
+        if !config.cleanup.delete {
+            return start;
+        }
+        let mut bytes = manifest.bytes.saturating_add(log.size_from(manifest.end));
+        for segment in manifest.segments.iter() {
+            bytes -= segment.bytes;
+            let is_expired = config
+                .retention_ms
+                .is_some_and(|ms| now_ms.saturating_sub(segment.date()) > ms);
+            if !is_expired && config.retention_bytes.is_none_or(|limit| bytes < limit) {
+                return start;
+            }
+            start = start.max(segment.end);
+        }
+        start.max(leader.retention_point)
+    }
+
+    /// The next sealed segment, from the manifest's end on: replicas roll at different offsets. All its transactions have ended.
+    fn next_upload(&self, leader: &TierLeader, now_ms: i64) -> Option<Range<Offset>> {
+        let tier = leader.config.tier.filter(|tier| tier.mode == TierMode::Copy)?;
+        let next = leader
+            .log
+            .reader()
+            .pending_segments(self.view.manifest.end)
+            .next()?;
+        let is_old = |date: i64| tier.copy_lag_ms == 0 || now_ms.saturating_sub(date) >= tier.copy_lag_ms;
+        let is_due = next.max_timestamp.is_none_or(is_old) || next.newer_bytes >= tier.copy_lag_bytes;
+        (is_due && next.offsets.end <= leader.stable_end).then_some(next.offsets)
+    }
+}
