@@ -106,6 +106,7 @@ pub(super) const STEPS: &[Step] = &[
         tools::PYTHON,
         tools::KCAT,
         tools::CURL,
+        tools::MINIO,
     ]),
     step("doctests", 40, RUST, || doctests(|_| true)),
     step("generated-docs", 30, ALL, docs::check),
@@ -228,7 +229,13 @@ fn ceiling() -> Result<()> {
 }
 
 fn model() -> Result<()> {
-    run(cargo("test --quiet --locked").current_dir(root().join("models/replication")))
+    // One target directory, so that stateright is compiled once.
+    let target = root().join("models/replication/target");
+    ["replication", "tiering"].into_iter().try_for_each(|name| {
+        run(cargo("test --quiet --locked --target-dir")
+            .arg(&target)
+            .current_dir(root().join("models").join(name)))
+    })
 }
 
 fn doc() -> Result<()> {

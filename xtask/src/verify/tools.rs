@@ -25,6 +25,7 @@ pub(super) const KDC: Tool = tool(
     "/usr/sbin/krb5kdc",
     "apt install krb5-kdc krb5-admin-server krb5-user",
 );
+pub(super) const MINIO: Tool = tool("minio", "micromamba install -c conda-forge minio-server");
 pub(super) const MYPY: Tool = tool("mypy", "pip install mypy");
 pub(super) const NEXTEST: Tool = tool("cargo-nextest", "cargo install --locked cargo-nextest");
 pub(super) const NPM: Tool = tool("npm", "apt install nodejs npm");
