@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The campaigns that judge the built binary from outside, by foreign clients or by faults.
-pub(crate) const JUDGES: [&str; 22] = [
+pub(crate) const JUDGES: [&str; 23] = [
     "conformance",
     "crash",
     "chaos",
@@ -18,6 +18,7 @@ pub(crate) const JUDGES: [&str; 22] = [
     "scrub",
     "crowds",
     "growth",
+    "tiered",
     "differ",
     "rolling",
     "upgrade",

@@ -54,6 +54,8 @@ const HELP: &str = "cargo xtask CHORE
   crowds [ARGS..]         groups of every kind with 10,000 members and 5,000 topics; ARGS go to its `crowds`
   growth [--only KIND] [--up-to N]
                           the partitions, topics, connections and groups of one node are doubled: what bends
+  tiered [--only LIST] [--gigabytes N]
+                          the speed and memory of tiered storage on MinIO, and the restore of a destroyed cluster
   differ [ARGS..]         the same requests to Apache Kafka and to us: where answers differ; ARGS go to its `differ`
   rolling [ARGS..]        nodes are restarted one after the other under foreign clients; ARGS go to its `rolling`
   upgrade --previous BINARY
@@ -103,7 +105,7 @@ const HELP: &str = "cargo xtask CHORE
   fuzz [--runs N] [TARGET..]
                           fuzz campaign up to N executions a target (default 1,000,000) of this commit
 
-Campaigns (crash, chaos, operations, scrub, crowds, growth, differ, rolling, upgrade, exactly-once, smoke, scenarios, security,
+Campaigns (crash, chaos, operations, scrub, crowds, growth, tiered, differ, rolling, upgrade, exactly-once, smoke, scenarios, security,
 starvation, interop, files, mixed, move, zookeeper, mirror, import, console, registry, rest, systems, sql, conformance, sim, fuzz, release,
 portable)
 note what they found in campaigns/NAME.tsv.

@@ -6,3 +6,4 @@ pub mod bench;
 pub mod counts;
 pub mod crowds;
 pub mod growth;
+pub mod tiered;

@@ -7,7 +7,7 @@
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use benchmarks::{bench, counts, crowds, growth};
+use benchmarks::{bench, counts, crowds, growth, tiered};
 use clap::{Parser, Subcommand};
 use faults::{
     chaos, crash, exactly_once, mirror, operations, rolling, scenarios, scrub, starvation, zookeeper,
@@ -55,6 +55,8 @@ enum Command {
     Crowds(crowds::Options),
     /// Double the partitions, topics, connections and groups of one node, and name what bends.
     Growth(growth::Options),
+    /// Measure tiered storage on MinIO, and restore a destroyed cluster from its bucket.
+    Tiered(tiered::Options),
     /// Send the same requests to Apache Kafka and to us, and compare the answers.
     Differ(differ::Options),
     /// Look at a broker through Prometheus with the dashboard of `deploy/grafana`.
@@ -144,6 +146,7 @@ fn main() -> ExitCode {
         Command::Scrub(options) => scrub::run(&arguments.binary, &arguments.work, options),
         Command::Crowds(options) => crowds::run(&arguments.binary, &arguments.work, options),
         Command::Growth(options) => growth::run(&arguments.binary, &arguments.work, options),
+        Command::Tiered(options) => tiered::run(&arguments.binary, &arguments.work, options),
         Command::Dashboard => dashboard::run(&arguments.binary, &arguments.work),
         Command::Differ(options) => differ::run(&arguments.binary, &arguments.work, options),
         Command::Rolling(options) => rolling::run(&arguments.binary, &arguments.work, options),

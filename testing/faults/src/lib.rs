@@ -12,4 +12,5 @@ pub mod rolling;
 pub mod scenarios;
 pub mod scrub;
 pub mod starvation;
+mod tiered;
 pub mod zookeeper;

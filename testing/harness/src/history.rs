@@ -37,6 +37,8 @@ pub enum Anomaly {
     Stuck,
     /// A copy did not come into sync.
     NotInSync,
+    /// The bucket lacks a topic, or keeps objects that no manifest names.
+    Bucket,
     /// A node ended by itself.
     Ended,
     /// A running broker was fenced as dead.

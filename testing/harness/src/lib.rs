@@ -5,9 +5,11 @@
 pub mod cluster;
 pub mod coordination;
 pub mod ensemble;
+pub mod fetch;
 pub mod history;
 pub mod layout;
 pub mod load;
+pub mod minio;
 pub mod node;
 pub mod peers;
 pub mod ports;

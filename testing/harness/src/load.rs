@@ -13,7 +13,7 @@ use crate::script::Script;
 use crate::time::{now_ms, wait_until};
 
 /// Topics with their partitions: of one, of a few, and of more than there are cores.
-const TOPICS: [&str; 3] = ["chaos-one:1", "chaos-few:4", "chaos-many:19"];
+pub const TOPICS: [&str; 3] = ["chaos-one:1", "chaos-few:4", "chaos-many:19"];
 /// The partitions of all.
 const KEYS: usize = 24;
 /// The longest a partition may take no record after all was mended.

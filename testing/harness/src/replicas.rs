@@ -11,6 +11,15 @@ use crate::node::files_of;
 
 /// Every partition of which one of these data directories holds something else than the first, no broker running.
 pub fn compare(folders: &[PathBuf]) -> Result<Vec<Broken>> {
+    compare_by(folders, |one, other| one == other)
+}
+
+/// The same for logs whose starts differ, because each broker applies local retention in its own time.
+pub fn compare_ends(folders: &[PathBuf]) -> Result<Vec<Broken>> {
+    compare_by(folders, |one, other| one.ends_with(other) || other.ends_with(one))
+}
+
+fn compare_by(folders: &[PathBuf], is_same: fn(&[u8], &[u8]) -> bool) -> Result<Vec<Broken>> {
     let mut names = BTreeSet::new();
     for folder in folders {
         for entry in fs::read_dir(folder)? {
@@ -28,7 +37,7 @@ pub fn compare(folders: &[PathBuf]) -> Result<Vec<Broken>> {
             .iter()
             .map(|folder| records(&folder.join(&name)))
             .collect::<Result<Vec<_>>>()?;
-        let same = |log: &Vec<u8>| logs.first().is_none_or(|first| first == log);
+        let same = |log: &Vec<u8>| logs.iter().all(|other| is_same(other, log));
         if !logs.iter().all(same) {
             let lengths: Vec<usize> = logs.iter().map(Vec::len).collect();
             let what = format!("{name} differs between brokers, which hold {lengths:?} bytes of it");

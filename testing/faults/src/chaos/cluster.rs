@@ -5,13 +5,18 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, Result, bail};
 use harness::cluster::{self, IDS};
 use harness::history::{Anomaly, Broken};
+use harness::load::TOPICS;
+use harness::minio::Minio;
 use harness::node::Node;
+use harness::ports::Addresses;
+use harness::random::Random;
 use rustix::process::Signal;
 
 use super::clocks::Clocks;
 use super::network::Network;
 use super::throttle::Throttle;
 use crate::power::Image;
+use crate::tiered;
 
 /// As many as outlive one.
 pub(crate) const NODES: usize = 3;
@@ -23,12 +28,21 @@ pub(crate) const HEARTBEAT_MS: u64 = 700;
 /// Of each disk. Below a gibibyte there would be no journal.
 const MEBIBYTES: u32 = 2048;
 
+/// Where the topics have their records.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Storage {
+    Local,
+    Tiered,
+}
+
 /// The nodes, their disks and links. Nodes are numbered from 0, and have the ids in [`IDS`].
 pub(crate) struct Cluster {
     // Dropped in this order.
     throttles: Vec<Throttle>,
     /// On ZooKeeper, a node that is cut off from clients is cut off from the ensemble too, which never loses power.
     pub(crate) nodes: cluster::Cluster,
+    /// It listens where the clients are, so a node that is cut off from them has no bucket either.
+    minio: Option<Minio>,
     clocks: Option<Clocks>,
     disks: Vec<Image>,
     pub(crate) network: Network,
@@ -47,11 +61,20 @@ impl Cluster {
         home: &Path,
         settings: &[&str],
         clocks: Option<Clocks>,
+        storage: Storage,
     ) -> Result<Cluster> {
         let network = Network::create(home)?;
+        let minio = match (storage, network.addresses()) {
+            (Storage::Tiered, Addresses::Subnet { gateway, .. }) => {
+                Some(Minio::start(&home.join("minio"), format!("{gateway}:9000"))?)
+            }
+            _ => None,
+        };
+        let bucket = minio.as_ref().map(tiered::properties).unwrap_or_default();
         let mut cluster = Cluster {
             throttles: Vec::new(),
             nodes: cluster::Cluster::new(binary, home, network.addresses())?,
+            minio,
             clocks,
             disks: Vec::new(),
             network,
@@ -70,7 +93,7 @@ impl Cluster {
             let dir = home.join(format!("node-{id}"));
             cluster.disks.push(Image::create(&dir, MEBIBYTES)?);
             let quorum = cluster.nodes.static_quorum(id, &IDS);
-            let settings = [&[&*quorum, &*shared], settings].concat();
+            let settings = [&[&*quorum, &*shared, &*bucket], settings].concat();
             let node = Node::with_id(id.try_into()?, binary, &dir, &cluster.data(number)?, &settings)?;
             let mut prefix = cluster.network.inside(number);
             prefix.extend(cluster.clocks.iter().flat_map(|clocks| clocks.words(number)));
@@ -132,6 +155,23 @@ impl Cluster {
     pub(crate) fn pause(&mut self, number: usize) -> Result<()> {
         self.paused.push(number);
         self.node(number)?.signal(Signal::STOP)
+    }
+
+    /// Kills or pauses the bucket, and says which.
+    pub(crate) fn strike_bucket(&mut self, random: &mut Random) -> Result<&'static str> {
+        tiered::strike(self.minio.as_mut().context("the topics are not tiered")?, random)
+    }
+
+    /// What is wrong with the bucket at rest, if anything.
+    pub(crate) fn check_bucket(&self) -> Option<Broken> {
+        let checked = tiered::check_bucket(&self.nodes, TOPICS.len());
+        let why = checked
+            .inspect(|bytes| println!("  {bytes} bytes in the bucket, and no orphan"))
+            .err()?;
+        Some(Broken {
+            anomaly: Anomaly::Bucket,
+            what: format!("{why:#}"),
+        })
     }
 
     /// Leaves no room on the disk of a node.
@@ -228,6 +268,7 @@ impl Cluster {
         }
         self.disks.iter().try_for_each(Image::make_room)?;
         self.throttles.clear();
+        self.minio.iter_mut().try_for_each(Minio::resume)?;
         self.clocks.iter().try_for_each(Clocks::set_right)?;
         let mut broken = self.start_missing()?;
         broken.append(&mut self.ended);

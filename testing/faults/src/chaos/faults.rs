@@ -32,6 +32,8 @@ pub(crate) enum Kind {
     SlowDisk,
     /// Calendar clocks jump, each its own way.
     Clock,
+    /// The bucket is killed or paused.
+    Bucket,
     /// Two of the others at a time.
     Two,
     /// One node after the other dies, and nobody has the time to catch up.
@@ -47,7 +49,7 @@ pub(crate) struct Struck {
 }
 
 impl Kind {
-    pub(crate) const ALL: [Kind; 13] = [
+    pub(crate) const ALL: [Kind; 14] = [
         Kind::Kill,
         Kind::Stop,
         Kind::Power,
@@ -59,6 +61,7 @@ impl Kind {
         Kind::FullDisk,
         Kind::SlowDisk,
         Kind::Clock,
+        Kind::Bucket,
         Kind::Two,
         Kind::Series,
     ];
@@ -76,6 +79,7 @@ impl Kind {
             Kind::FullDisk => "full-disk",
             Kind::SlowDisk => "slow-disk",
             Kind::Clock => "skewed-clock",
+            Kind::Bucket => "bucket",
             Kind::Two => "two",
             Kind::Series => "series",
         }
@@ -125,6 +129,11 @@ impl Kind {
             }
             Kind::SlowDisk => slow_disks(cluster, at_most_two, random)?,
             Kind::Clock => skew_clocks(cluster, &some, random)?,
+            Kind::Bucket => format!(
+                "{}{}",
+                cluster.strike_bucket(random)?,
+                perhaps_kill(cluster, one, random)?
+            ),
             Kind::Two => {
                 const LINKS_AND_CLOCKS: [Kind; 2] = [Kind::Cut, Kind::Pause];
                 const NODES_AND_DISKS: [Kind; 4] =

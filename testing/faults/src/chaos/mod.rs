@@ -22,15 +22,16 @@ use std::time::Duration;
 use anyhow::{Context as _, Result, bail};
 use clap::Args;
 use harness::history::{Anomaly, Broken};
-use harness::load::{Load, Producers, wait_for_writes};
+use harness::load::{Load, Producers, TOPICS, wait_for_writes};
 use harness::node::fresh_dir;
 use harness::random::Random;
 use harness::replicas;
 use harness::time::now_ms;
 
 use crate::power::FileSystem;
+use crate::tiered;
 use clocks::Clocks;
-use cluster::{Cluster, HEARTBEAT_MS, NODES, SESSION_MS};
+use cluster::{Cluster, HEARTBEAT_MS, NODES, SESSION_MS, Storage};
 use faults::Kind;
 use ledger::{Ledger, Round};
 use network::Peer;
@@ -77,6 +78,9 @@ pub struct Options {
     /// One node after the other that dies, without time to catch up.
     #[arg(long, default_value_t = 40)]
     series: u32,
+    /// Outages of the bucket, which is killed or paused. Any number above 0 runs all rounds on tiered topics, with MinIO.
+    #[arg(long, default_value_t = 0)]
+    bucket_outages: u32,
     /// Tries for each negative control: without syncing, power cuts must be seen to lose records, without idempotence,
     /// kills to repeat some, and a concealed kill to count as a false fencing. Shows that the checks can fail.
     #[arg(long, default_value_t = 3)]
@@ -112,6 +116,7 @@ impl Options {
             Kind::FullDisk => self.full_disks,
             Kind::SlowDisk => self.slow_disks,
             Kind::Clock => self.skewed_clocks,
+            Kind::Bucket => self.bucket_outages,
             Kind::Two => self.twos,
             Kind::Series => self.series,
         }
@@ -205,19 +210,27 @@ impl Job<'_> {
             let rest = shared.todo.len().saturating_sub(options.rounds_each as usize);
             let kinds = shared.todo.split_off(rest);
             drop(shared);
-            self.leg(&kinds)
+            let storage = if options.bucket_outages > 0 {
+                Storage::Tiered
+            } else {
+                Storage::Local
+            };
+            self.leg(&kinds, storage)
                 .inspect_err(|error| println!("cluster-{} is given up: {error:#}", self.number))?;
         }
     }
 
     /// Some rounds on one cluster, until a promise is broken: its files stay for who looks for the cause.
-    fn leg(&mut self, kinds: &[Kind]) -> Result<()> {
+    fn leg(&mut self, kinds: &[Kind], storage: Storage) -> Result<()> {
         let dir = fresh_dir(&self.home.join(format!("cluster-{}", self.number)))?;
         let clocks = kinds.contains(&Kind::Clock).then(|| Clocks::create(&dir));
-        let mut cluster = Cluster::start(self.binary, &dir, &[], clocks.transpose()?)?;
+        let mut cluster = Cluster::start(self.binary, &dir, &[], clocks.transpose()?, storage)?;
         let mut load = Load::start(&cluster.nodes.bootstrap(), &dir, Producers::Idempotent)?;
         if let Some(stuck) = wait_for_writes(&mut load)? {
             bail!("a new cluster does not serve: {stuck}");
+        }
+        for topic in TOPICS.iter().filter(|_| storage == Storage::Tiered) {
+            tiered::enable(&cluster.nodes, topic.split(':').next().unwrap_or(topic))?;
         }
         for &kind in kinds {
             if !self.round(kind, &mut cluster, &mut load)? {
@@ -229,8 +242,15 @@ impl Job<'_> {
         let held = load.held()?;
         let mut broken = load.told.judge(&held);
         broken.extend(load.told.judge_rest(&held));
+        let compare = match storage {
+            Storage::Local => replicas::compare,
+            Storage::Tiered => {
+                broken.extend(cluster.check_bucket());
+                replicas::compare_ends
+            }
+        };
         cluster.stop(&[0, 1, 2])?;
-        let mut differences = replicas::compare(&cluster.data_of_all()?)?;
+        let mut differences = compare(&cluster.data_of_all()?)?;
         // Damage that nobody has read is the scrubber's, whose first pass comes later than a leg lasts. It changes no batch
         // that is sound, so replicas that have gone different ways still differ after it.
         if !differences.is_empty() && kinds.contains(&Kind::Damage) {
@@ -240,7 +260,7 @@ impl Job<'_> {
                 differences.len()
             );
             broken.extend(cluster.scrub()?);
-            differences = replicas::compare(&cluster.data_of_all()?)?;
+            differences = compare(&cluster.data_of_all()?)?;
         }
         broken.extend(differences);
         let round = Round {
@@ -271,7 +291,12 @@ impl Job<'_> {
         std::thread::sleep(lasts - busy);
         let mended_ms = now_ms();
         let alive = Vec::from_iter((0..NODES).filter(|number| cluster.is_running(*number)));
+        // Writes go on without the bucket.
+        let stuck = (kind == Kind::Bucket)
+            .then(|| wait_for_writes(load))
+            .transpose()?;
         let mut broken = cluster.mend()?;
+        broken.extend(stuck.flatten());
         broken.extend(wait_for_writes(load)?);
         broken.extend(match load.held() {
             Ok(held) => load.told.judge(&held),
@@ -348,7 +373,7 @@ impl Job<'_> {
 
     fn breaks(&mut self, control: &Control) -> Result<bool> {
         let dir = fresh_dir(&self.home.join("control"))?;
-        let mut cluster = Cluster::start(self.binary, &dir, control.settings, None)?;
+        let mut cluster = Cluster::start(self.binary, &dir, control.settings, None, Storage::Local)?;
         let mut load = Load::start(&cluster.nodes.bootstrap(), &dir, control.producers)?;
         std::thread::sleep(self.random.ms(3000, 6000));
         load.hear()?;

@@ -1,12 +1,13 @@
 //! How the transactions of a partition have ended, by the markers in its segments alone.
 //!
-//! No index is read and no broker asked: what a broker tells its consumers of aborted records is what is judged.
+//! No index is read: what a broker tells its consumers of aborted records is what is judged.
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::RangeInclusive;
 use std::path::Path;
 
 use anyhow::{Context as _, Result, ensure};
+use harness::fetch::read_all;
 use harness::replicas::records;
 
 /// Places in a batch.
@@ -33,6 +34,13 @@ impl Ends {
     pub(super) fn read(folder: &Path) -> Result<Ends> {
         ensure!(folder.exists(), "no log in {}", folder.display());
         Ends::of(&records(folder)?).with_context(|| format!("a batch is cut off in {}", folder.display()))
+    }
+
+    /// The same for a tiered partition, whose batches only its leader can bring together.
+    pub(super) fn fetch(address: &str, partition: (&str, i32)) -> Result<Ends> {
+        let mut log = Vec::new();
+        read_all(address, partition, |batches| log.extend_from_slice(batches))?;
+        Ends::of(&log).with_context(|| format!("a batch of {partition:?} is cut off"))
     }
 
     fn of(mut log: &[u8]) -> Option<Ends> {

@@ -17,10 +17,13 @@ use anyhow::{Context as _, Result, bail, ensure};
 use clap::Args;
 use harness::cluster::{Cluster, IDS};
 use harness::load::Notes;
+use harness::minio::Minio;
 use harness::node::fresh_dir;
+use harness::ports::free_block;
 use harness::random::Random;
 use harness::script::Script;
 
+use crate::tiered;
 use application::{Application, INSTANCES, Instance, Trial};
 use markers::Ends;
 use tally::Views;
@@ -37,6 +40,9 @@ pub struct Options {
     /// Of how many applications an instance is killed at a time.
     #[arg(long, default_value_t = 1)]
     at_a_time: usize,
+    /// Tier the inputs and outputs on MinIO, which is killed or paused in every round.
+    #[arg(long)]
+    tiered: bool,
     /// Chooses what is killed, and when.
     #[arg(long, default_value_t = 1)]
     seed: u64,
@@ -80,6 +86,7 @@ struct Campaign {
     all: Vec<Watched>,
     witness: Script,
     cluster: Cluster,
+    minio: Option<Minio>,
     notes: Notes,
     random: Random,
     at_a_time: usize,
@@ -116,8 +123,13 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     }
     campaign.hear()?;
     campaign.cluster.wait_until_healthy()?;
-    // Its files are read.
-    campaign.cluster.node(1)?.stop()?;
+    if options.tiered {
+        let bytes = tiered::check_bucket(&campaign.cluster, 2 * campaign.all.len())?;
+        println!("\t{bytes} bytes in the bucket, and no orphan");
+    } else {
+        // Its files are read.
+        campaign.cluster.node(1)?.stop()?;
+    }
     Ok(campaign.report(fed, seconds)? && is_settled)
 }
 
@@ -126,7 +138,15 @@ impl Campaign {
         let home = fresh_dir(&work.join("exactly-once"))?;
         let mut chosen = Application::ALL.to_vec();
         chosen.retain(|application| options.only.is_empty() || options.only.contains(&application.trial()));
-        let cluster = Cluster::start(binary, &home, SETTINGS)?;
+        let start_minio = || {
+            Minio::start(
+                &home.join("minio"),
+                format!("127.0.0.1:{}", free_block(28_000..29_000, 1, 0..1)?),
+            )
+        };
+        let minio = options.tiered.then(start_minio).transpose()?;
+        let bucket = minio.as_ref().map(tiered::properties).unwrap_or_default();
+        let cluster = Cluster::start(binary, &home, &[SETTINGS, &[&bucket]].concat())?;
         let (bootstrap, notes) = (cluster.bootstrap(), home.join("notes.tsv"));
         let mut command = application::java("Witness");
         command.arg(&bootstrap).arg(&notes);
@@ -136,6 +156,11 @@ impl Campaign {
                 .map(|one| format!("{}:{}", one.name(), one.partitions())),
         );
         let witness = Script::start(&mut command, home.join("witness.log"))?;
+        for name in chosen.iter().filter(|_| options.tiered).map(|it| it.name()) {
+            ["in", "out"]
+                .iter()
+                .try_for_each(|end| tiered::enable(&cluster, &format!("{name}-{end}")))?;
+        }
         let watch = |application| {
             let instances =
                 (0..INSTANCES).map(|number| Instance::start(binary, application, number, &bootstrap, &home));
@@ -152,6 +177,7 @@ impl Campaign {
             home,
             witness,
             cluster,
+            minio,
             notes: Notes::new(notes),
             random: Random(options.seed),
             at_a_time: options.at_a_time,
@@ -170,15 +196,22 @@ impl Campaign {
         self.pass(0, 7_000)?;
         self.cluster.resume(node)?;
         self.pass(5_000, 9_000)?;
+        let bucket = self
+            .minio
+            .as_mut()
+            .map(|minio| tiered::strike(minio, &mut self.random))
+            .transpose()?;
         let second = self.kill_instances(2 * round + 1 - round / 2 % 2)?;
         self.pass(5_000, 9_000)?;
+        self.minio.iter_mut().try_for_each(Minio::resume)?;
+        let bucket = bucket.map(|what| format!("; {what}")).unwrap_or_default();
         let arrived: Vec<String> = self
             .all
             .iter()
             .map(|one| one.views.arrived().to_string())
             .collect();
         Ok(format!(
-            "killed node {node} ({role}), {first} and {second}; arrived {}",
+            "killed node {node} ({role}), {first} and {second}{bucket}; arrived {}",
             arrived.join(", ")
         ))
     }
@@ -288,8 +321,13 @@ impl Campaign {
         let mut is_clean = true;
         for watched in &self.all {
             let name = watched.application.name();
-            let ends = (0..watched.application.partitions())
-                .map(|partition| Ends::read(&self.home.join(format!("1/data/{name}-out-{partition}"))));
+            let ends = (0..watched.application.partitions()).map(|partition| match self.minio {
+                Some(_) => Ends::fetch(
+                    &self.cluster.address(1),
+                    (&format!("{name}-out"), partition.try_into()?),
+                ),
+                None => Ends::read(&self.home.join(format!("1/data/{name}-out-{partition}"))),
+            });
             let tally = watched.views.tally(fed, &ends.collect::<Result<Vec<_>>>()?);
             let sum = |of: fn(&Instance) -> usize| watched.instances.iter().map(of).sum::<usize>();
             println!(

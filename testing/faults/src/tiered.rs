@@ -1,0 +1,54 @@
+//! What `--tiered` adds to a campaign: MinIO, topics that keep two segments locally, and the search for orphans.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use harness::cluster::Cluster;
+use harness::minio::Minio;
+use harness::program::Printed as _;
+use harness::random::Random;
+use harness::time::retry;
+use serde_json::Value;
+
+/// A segment is rolled after three seconds, and stays local for six more. Sweeps and retries come within a round.
+const SETTINGS: &str = "log.remote.upload.interval.ms=3000\nlog.local.retention.ms=6000\n\
+    log.retention.check.interval.ms=1000\nlog.initial.task.delay.ms=0\nlog.segment.delete.delay.ms=5000\n\
+    remote.log.manager.task.interval.ms=3000\nremote.log.storage.request.timeout.ms=4000";
+
+/// The lines of server.properties.
+pub(crate) fn properties(minio: &Minio) -> String {
+    format!("{}\n{SETTINGS}", minio.properties())
+}
+
+pub(crate) fn enable(cluster: &Cluster, topic: &str) -> Result<()> {
+    let command = format!("topic alter {topic} -c remote.storage.enable=true");
+    retry(Duration::from_secs(30), Duration::from_millis(200), || {
+        cluster.command(&command).printed()
+    })
+    .map(drop)
+}
+
+/// Kills or pauses the bucket, and says which.
+pub(crate) fn strike(minio: &mut Minio, random: &mut Random) -> Result<&'static str> {
+    if random.below(2) == 0 {
+        return minio.pause().map(|()| "paused the bucket");
+    }
+    minio.kill();
+    Ok("killed the bucket")
+}
+
+/// Waits until the bucket has records of each topic and no orphan. Returns its size.
+pub(crate) fn check_bucket(cluster: &Cluster, topics: usize) -> Result<u64> {
+    let mut list = std::process::Command::new(&cluster.binary);
+    list.args(["bucket", "list", "--orphans", "-o", "json", "--node-config"]);
+    list.args(cluster.iter().next().map(|node| node.properties()));
+    retry(Duration::from_secs(60), Duration::from_secs(1), || {
+        let rows: Vec<Value> = serde_json::from_str(&list.printed()?)?;
+        let is_clean = |row: &Value| row["orphans"] == 0 && row["bytes"] != 0;
+        ensure!(
+            rows.len() == topics && rows.iter().all(is_clean),
+            "the bucket has {rows:?}"
+        );
+        Ok(rows.iter().filter_map(|row| row["bytes"].as_u64()).sum())
+    })
+}
