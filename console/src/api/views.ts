@@ -271,7 +271,11 @@ not_preferred: number,
 /**
  * Topics with one copy in a cluster that could hold more, as one that has grown has them. It may be meant so.
  */
-single_copy_topics: Array<string>, offline_log_dirs: Array<OfflineDir>, };
+single_copy_topics: Array<string>, offline_log_dirs: Array<OfflineDir>,
+/**
+ * The first errors of each broker's tiered storage.
+ */
+remote_storage_errors: Array<string>, };
 
 /**
  * A topic's records a second, or a group's lag, since the user first looked at it; an hour at most.
@@ -409,7 +413,15 @@ export type Partition = { partition: number, leader: number | null,
 /**
  * The first is the preferred leader.
  */
-replicas: Array<number>, isr: Array<number>, adding_replicas: Array<number>, removing_replicas: Array<number>, eligible_leader_replicas: Array<number> | null, last_known_eligible_leader_replicas: Array<number> | null, offline_replicas: Array<number> | null, start: number | null, end: number | null, records: number | null, bytes: number | null, };
+replicas: Array<number>, isr: Array<number>, adding_replicas: Array<number>, removing_replicas: Array<number>, eligible_leader_replicas: Array<number> | null, last_known_eligible_leader_replicas: Array<number> | null, offline_replicas: Array<number> | null, start: number | null, end: number | null, records: number | null, bytes: number | null,
+/**
+ * For a tiered partition, the size in the bucket. `bytes` is the local size.
+ */
+remote_bytes: number | null,
+/**
+ * For a tiered partition, the size of the closed segments that are not uploaded yet.
+ */
+upload_lag_bytes: number | null, };
 
 /**
  * A password. It comes back empty in a plan's `change`: who applies that puts it in again.

@@ -109,6 +109,11 @@ function Troubles({ health, brokers }: { health: Health; brokers: number }) {
           Log directory {path} on broker {broker} is offline: {trouble}
         </Notice>
       ))}
+      {health.remote_storage_errors.slice(0, NAMED).map((error) => (
+        <Notice key={error} tone="bad">
+          Tiered storage fails on {error}
+        </Notice>
+      ))}
       <Partitions names={health.without_leader} tone="bad" what="offline (no leader)" />
       <Partitions names={health.under_min_isr} tone="bad" what="under min ISR (acks=all writes fail)" />
       <Partitions names={health.under_replicated} tone="warn" what="under-replicated" />

@@ -88,8 +88,10 @@ function Actions({ view: { topic, operations } }: { view: View }) {
 
 const isCompacted = ({ settings }: Topic) => !!settings["cleanup.policy"]?.includes("compact");
 
+const isTiered = ({ partitions }: Topic) => partitions.some((row) => row.upload_lag_bytes != null);
+
 /** A sum is not known if a part of it is not. */
-function total({ partitions }: Topic, figure: "records" | "bytes") {
+function total({ partitions }: Topic, figure: "records" | "bytes" | "remote_bytes" | "upload_lag_bytes") {
   const parts = partitions.map((partition) => partition[figure]);
   return parts.includes(null) ? null : sum(parts);
 }
@@ -112,7 +114,13 @@ function Summary({ view }: { view: View }) {
         "Replication factor": count(partitions[0]?.replicas.length),
         "In-sync replicas": inSync < copies ? <Badge tone="warn">{share}</Badge> : share,
         Records: count(total(view.topic, "records")),
-        Size: bytes(total(view.topic, "bytes")),
+        ...(isTiered(view.topic)
+          ? {
+              "Local size": bytes(total(view.topic, "bytes")),
+              "Remote size": bytes(total(view.topic, "remote_bytes")),
+              "Upload lag": bytes(total(view.topic, "upload_lag_bytes")),
+            }
+          : { Size: bytes(total(view.topic, "bytes")) }),
         "Produce rate": rate(view.rate),
         "Cleanup policy": setting("cleanup.policy"),
         Retention: settings["cleanup.policy"] === "compact" ? undefined : setting("retention.ms"),
@@ -168,7 +176,8 @@ function Partitions({ view }: { view: View }) {
     numbers("Start offset", (row) => row.start),
     numbers("End offset", (row) => row.end),
     numbers("Records", (row) => row.records),
-    numbers("Size", (row) => row.bytes, bytes, 95),
+    numbers(isTiered(view.topic) ? "Local" : "Size", (row: Partition) => row.bytes, bytes, 95),
+    ...(isTiered(view.topic) ? [numbers("Remote", (row: Partition) => row.remote_bytes, bytes, 95)] : []),
     buttons(170, (row) => (
       <>
         <button onClick={() => setMoved(row)}>Reassign</button>
