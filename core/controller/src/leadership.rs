@@ -201,6 +201,11 @@ impl<'a> Change<'a> {
             target.isr.retain(|member| target.replicas.contains(member));
             if target.isr.len() > 1 {
                 target.isr.retain(|member| Some(*member) != self.doubtful);
+            } else if self.doubtful.is_some_and(|it| target.isr == [it])
+                && self.context.image.tier(&self.topic.name).is_some()
+            {
+                // The bucket may have more than it has now.
+                target.leader_recovery = LeaderRecovery::Recovering;
             }
         }
     }

@@ -88,10 +88,11 @@ impl Context<'_> {
             (Some(tier), false) if is_on(setting, "remote.log.delete.on.disable") => {
                 Ok(tier.removal(name, topic.partitions.len()))
             }
+            // Apache Kafka's tests know these words, and those about retention.
             (Some(_), false) => Err(format!(
-                "It is invalid to disable remote storage without deleting remote data. To keep the data readable, set \
-                 `{ENABLE}=true,remote.log.copy.disable=true`. To delete it, set \
-                 `{ENABLE}=false,remote.log.delete.on.disable=true`."
+                "It is invalid to disable remote storage without deleting remote data. If you want to keep the remote data and \
+                 turn to read only, please set `{ENABLE}=true,remote.log.copy.disable=true`. If you want to disable remote \
+                 storage and delete all remote data, please set `{ENABLE}=false,remote.log.delete.on.disable=true`."
             )),
         }
     }
@@ -183,15 +184,23 @@ impl Context<'_> {
     }
 
     fn check_retention(&self, setting: Setting<'_>) -> Result<(), String> {
-        for unit in ["ms", "bytes"] {
+        let is_compacted =
+            setting("cleanup.policy").is_some_and(|it| it.contains("compact") && !it.contains("delete"));
+        if is_compacted && is_on(setting, "remote.log.copy.disable") {
+            return Err("A tiered topic is compacted in the bucket, so cleanup.policy=compact requires remote.log.copy.disable=false.".to_owned());
+        }
+        for unit in ["bytes", "ms"] {
             let [total, local, lag] = ["retention", "local.retention", "remote.copy.lag"]
                 .map(|prefix| self.number(setting, &format!("{prefix}.{unit}")));
             let total = total.max(-1);
             let local = if local == -2 { total } else { local };
             if total >= 0 && !(0..=total).contains(&local) {
+                let why = match local {
+                    -1 => format!("Value must not be -1 as retention.{unit} value is set as {total}."),
+                    _ => format!("Value must not be more than retention.{unit} property value: {total}"),
+                };
                 return Err(format!(
-                    "Invalid value {local} for configuration local.retention.{unit}: it must not exceed \
-                     retention.{unit}={total}."
+                    "Invalid value {local} for configuration local.retention.{unit}: {why}"
                 ));
             }
             if local >= 0 && lag > local {
@@ -203,7 +212,8 @@ impl Context<'_> {
             if local != total && is_on(setting, "remote.log.copy.disable") {
                 return Err(format!(
                     "When `remote.log.copy.disable` is set to true, the `local.retention.{unit}` and \
-                     `retention.{unit}` must be set to the identical value, or `local.retention.{unit}` to -2."
+                     `retention.{unit}` must be set to the identical value because there will be no more logs copied to \
+                     the remote storage."
                 ));
             }
         }

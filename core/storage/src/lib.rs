@@ -15,7 +15,9 @@ mod segment;
 mod shutdown;
 
 pub use checkpoint::{CheckpointError, OffsetMap, parse_offsets, render_offsets};
-pub use cleaner::{BatchCleaner, CleanError, CleanProgress, Cleaned, CleanerLimits, Cleaning, Dirt};
+pub use cleaner::{
+    AbortCheck, BatchCleaner, CleanError, CleanProgress, Cleaned, CleanerLimits, Cleaning, Dirt,
+};
 pub use disk::{
     DirEntry, DirLock, Disk, DiskFile, Random, RealDisk, Shortage, SimDisk, SimFaults, SpaceWait,
     WriteBuffers,

@@ -96,7 +96,7 @@ fn is_portable(record: &MetadataRecord) -> bool {
                 let is_public = named_broker_key(&config.name).is_some_and(|key| !key.is_sensitive());
                 config.resource_name.is_empty() && is_public && *config.name != *BROKER_DRAIN
             }
-            kind => kind != ConfigKind::PURGE,
+            _ => true,
         },
         MetadataRecord::Topic(_)
         | MetadataRecord::Partition(_)

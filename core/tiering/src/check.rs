@@ -82,24 +82,40 @@ async fn conditions(bucket: &dyn Bucket, key: &str) -> Result<(), TierError> {
         Err(error) if error.failure == Failure::Conflict => Ok(true),
         result => result.map(|_| false),
     };
-    let first = bucket.swap(key, Bytes::from_static(b"first"), None).await?;
+    let first = must_swap(bucket, key, b"first", None).await?;
     require(
         is_refused(None).await?,
         "it ignores conditional writes (If-None-Match)",
     )?;
-    bucket
-        .swap(key, Bytes::from_static(b"second"), Some(first.clone()))
-        .await?;
+    must_swap(bucket, key, b"second", Some(first.clone())).await?;
     require(
         is_refused(Some(first)).await?,
         "it ignores conditional writes (If-Match)",
     )?;
     // A new leader has only the version that a read returns.
     let version = bucket.get(key).await?.map(|(_, version)| version);
-    Ok(bucket
-        .swap(key, Bytes::from_static(b"third"), version)
-        .await
-        .map(drop)?)
+    must_swap(bucket, key, b"third", version).await.map(drop)
+}
+
+/// A swap whose condition holds.
+async fn must_swap(
+    bucket: &dyn Bucket,
+    key: &str,
+    body: &'static [u8],
+    expected: Option<Version>,
+) -> Result<Version, TierError> {
+    let swapped = bucket.swap(key, Bytes::from_static(body), expected).await;
+    if let Some(error) = swapped
+        .as_ref()
+        .err()
+        .filter(|it| it.failure == Failure::Conflict)
+    {
+        require(
+            false,
+            &format!("it refuses a conditional write whose condition holds: {error}"),
+        )?;
+    }
+    Ok(swapped?)
 }
 
 async fn races(bucket: &dyn Bucket, key: &str) -> Result<(), TierError> {

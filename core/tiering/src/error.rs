@@ -22,6 +22,14 @@ pub enum TierError {
     /// The local log cannot be read.
     #[error("cannot upload: {0}")]
     Log(String),
+    /// The local log is damaged. The host has it repaired.
+    #[error("cannot upload from offset {offset}: {cause}")]
+    Damaged {
+        /// An offset in the damaged segment.
+        offset: Offset,
+        /// What is wrong.
+        cause: String,
+    },
     /// A later leader of this topic has the manifest. New metadata is on its way.
     #[error("leader epoch {0} has taken over the manifest")]
     Superseded(LeaderEpoch),

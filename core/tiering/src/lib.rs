@@ -25,7 +25,7 @@ mod tests;
 pub use bucket::{Bucket, BucketError, Failure, OBJECT_BYTES_MAX, Pending, Request, Response, Version};
 pub use cache::{Cache, Load, Loaded, Lookup, RemoteRecords};
 pub use error::TierError;
-pub use lookup::find_offset;
+pub use lookup::{find_offset, is_local};
 pub use manifest::{Manifest, RemoteSegment, View, Writer};
 pub use memory::{MemoryBucket, ready};
 pub use names::PartitionDir;

@@ -9,6 +9,18 @@ use crate::bucket::Bucket;
 use crate::error::TierError;
 use crate::manifest::{RemoteSegment, View};
 
+/// Whether the manifest alone shows that the local result of a lookup stands.
+pub fn is_local(view: &View, lookup: &TierLookup) -> bool {
+    let wanted = match lookup.query {
+        OffsetQuery::Time(timestamp) => timestamp,
+        _ => lookup.local.map_or(i64::MAX, |it| it.timestamp),
+    };
+    let later = view.manifest.segments_from(lookup.offsets.start).iter();
+    later
+        .take_while(|it| it.name.base_offset < lookup.offsets.end)
+        .all(|it| it.max_timestamp < wanted)
+}
+
 /// Completes a lookup; `None` if it depends on a local result that is not available yet. A failure is never "not found".
 pub async fn find_offset(
     bucket: &dyn Bucket,
@@ -20,7 +32,12 @@ pub async fn find_offset(
     let segments: Vec<&RemoteSegment> = later
         .take_while(|it| it.name.base_offset < lookup.offsets.end)
         .collect();
-    let search = Search { bucket, view, start };
+    let search = Search {
+        bucket,
+        view,
+        start,
+        limit: lookup.decompression_limit,
+    };
     let OffsetQuery::Time(timestamp) = lookup.query else {
         let Some(local) = lookup.local else {
             return Ok(None);
@@ -40,6 +57,7 @@ struct Search<'a> {
     view: &'a View,
     /// The log start offset, which may be inside a segment.
     start: Offset,
+    limit: DecompressionLimit,
 }
 
 impl Search<'_> {
@@ -125,10 +143,7 @@ impl Search<'_> {
                 ),
                 Entry::Message(_) => (LeaderEpoch::NONE, false),
             };
-            for record in entry
-                .records(DecompressionLimit::default())
-                .map_err(|error| corrupt(&error))?
-            {
+            for record in entry.records(self.limit).map_err(|error| corrupt(&error))? {
                 let record = record.map_err(|error| corrupt(&error))?;
                 let found = FoundOffset {
                     timestamp: record.timestamp,

@@ -41,6 +41,11 @@ impl RemoteSegment {
         self.name.base_offset..self.end
     }
 
+    /// Who uploaded it.
+    pub fn writer(&self) -> Writer {
+        self.name.writer
+    }
+
     /// The keys of its pieces.
     pub fn keys(&self, dir: &PartitionDir) -> impl Iterator<Item = String> {
         (0..self.pieces).map(|piece| dir.piece(self.name, piece))

@@ -80,7 +80,7 @@ pub(crate) struct Cloud {
 
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Place {
-    Directory(PathBuf),
+    Directory(PathBuf, Duration),
     Cloud(Box<Cloud>),
 }
 
@@ -113,7 +113,7 @@ impl BucketConfig {
         };
         let Some(url) = given(URL) else { return Ok(None) };
         let place = match url.split_once("://") {
-            Some(("file", path)) if path.starts_with('/') => Place::Directory(path.into()),
+            Some(("file", path)) if path.starts_with('/') => Place::Directory(path.into(), timeout(&given)?),
             Some(("s3", rest)) => cloud(Provider::S3, rest, &given)?,
             Some(("gs", rest)) => cloud(Provider::Gcs, rest, &given)?,
             Some(("az", rest)) => cloud(Provider::Azure, rest, &given)?,
@@ -164,7 +164,6 @@ fn cloud(
             ));
         }
     };
-    let timeout_ms = given(TIMEOUT).map_or(Some(30_000), |text| text.parse().ok().filter(|ms| *ms > 0));
     Ok(Place::Cloud(Box::new(Cloud {
         provider,
         bucket: (*bucket).to_owned(),
@@ -175,10 +174,14 @@ fn cloud(
         access_key: given(ACCESS_KEY),
         secret_key: given(SECRET_KEY),
         trust_store: given(TRUST_STORE),
-        timeout: Duration::from_millis(
-            timeout_ms.ok_or_else(|| wrong(TIMEOUT, "expected a positive number"))?,
-        ),
+        timeout: timeout(given)?,
     })))
+}
+
+fn timeout(given: &dyn Fn(&str) -> Option<String>) -> Result<Duration, ConfigError> {
+    let ms = given(TIMEOUT).map_or(Some(30_000), |text| text.parse().ok().filter(|ms| *ms > 0));
+    ms.map(Duration::from_millis)
+        .ok_or_else(|| wrong(TIMEOUT, "expected a positive number"))
 }
 
 fn endpoint(text: String) -> Result<String, ConfigError> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as S3Key, Checksum};
 use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
-use object_store::{ClientOptions, ObjectStore, RetryConfig};
+use object_store::{BackoffConfig, ClientOptions, ObjectStore, RetryConfig};
 
 use crate::config::{
     ACCESS_KEY, CREDENTIALS, Cloud, ConfigError, Credentials, Provider, SECRET_KEY, URL, wrong,
@@ -59,11 +59,14 @@ pub(crate) fn build(
     let sources = Sources { cloud, environment };
     let options = ClientOptions::new()
         .with_allow_http(cloud.endpoint.as_ref().is_some_and(|it| it.starts_with("http:")));
-    // Every caller retries with a backoff of its own.
+    // Every caller retries with a backoff of its own. These outlast the second for which some stores refuse a key's next write.
     let retry = RetryConfig {
-        max_retries: 2,
+        max_retries: 3,
+        backoff: BackoffConfig {
+            init_backoff: Duration::from_millis(400),
+            ..BackoffConfig::default()
+        },
         retry_timeout: cloud.timeout.min(Duration::from_secs(180)),
-        ..RetryConfig::default()
     };
     let connector = Connector::new(cloud)?;
     macro_rules! built {
@@ -139,6 +142,9 @@ fn s3(sources: &Sources<'_>) -> Result<AmazonS3Builder, ConfigError> {
     if cloud.credentials == Credentials::Environment {
         settings.extend(from(S3Key::Token, "AWS_SESSION_TOKEN").ok());
     }
+    if cloud.credentials == Credentials::WebIdentity {
+        settings.extend(from(S3Key::StsEndpoint, "AWS_ENDPOINT_URL_STS").ok());
+    }
     Ok(settings
         .into_iter()
         .fold(builder, |builder, (key, value)| builder.with_config(key, value)))
@@ -182,6 +188,10 @@ fn azure(sources: &Sources<'_>) -> Result<MicrosoftAzureBuilder, ConfigError> {
         .with_account(account);
     if let Some(endpoint) = &sources.cloud.endpoint {
         builder = builder.with_endpoint(endpoint.clone());
+    }
+    // It chooses among a machine's managed identities.
+    if let Some(id) = sources.optional("AZURE_CLIENT_ID") {
+        builder = builder.with_client_id(id);
     }
     let (kind, builder) = match sources.cloud.credentials {
         Credentials::Static => ("access_key", builder.with_access_key(sources.secret_key()?)),

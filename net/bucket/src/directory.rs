@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use ring::digest::{SHA256, digest};
 use tiering::{Bucket, BucketError, Failure, OBJECT_BYTES_MAX, Pending, Request, Response, Version};
@@ -14,10 +15,12 @@ const LOCK: &str = ".lock";
 /// The directory in which objects are written before they get their names.
 const INCOMING: &str = ".incoming";
 /// An older file in there belongs to a process that has died.
-const ABANDONED: std::time::Duration = std::time::Duration::from_secs(3_600);
+const ABANDONED: Duration = Duration::from_secs(3_600);
 
+#[derive(Clone)]
 pub(crate) struct Directory {
     root: PathBuf,
+    timeout: Duration,
 }
 
 type Outcome = Result<Response, (Failure, String)>;
@@ -57,8 +60,8 @@ fn create_dir(dir: &Path) -> io::Result<()> {
 }
 
 impl Directory {
-    pub(crate) fn new(root: PathBuf) -> Directory {
-        Directory { root }
+    pub(crate) fn new(root: PathBuf, timeout: Duration) -> Directory {
+        Directory { root, timeout }
     }
 
     fn apply(&self, request: &Request) -> Outcome {
@@ -164,10 +167,24 @@ fn remove_abandoned(incoming: &Path) {
 }
 
 impl Bucket for Directory {
+    /// On another thread, so that a mount that hangs blocks neither its caller nor a shutdown.
     fn call(&self, request: Request) -> Pending<'_> {
+        let (own, described) = (self.clone(), request.describe());
         Box::pin(async move {
-            let failed = |(failure, cause)| BucketError::new(failure, &request.describe(), cause);
-            self.apply(&request).map_err(failed)
+            let applying = tokio::task::spawn_blocking(move || own.apply(&request));
+            let outcome = tokio::time::timeout(self.timeout, applying)
+                .await
+                .ok()
+                .and_then(Result::ok);
+            let late = || {
+                Err((
+                    Failure::Unavailable,
+                    format!("no response within {} ms", self.timeout.as_millis()),
+                ))
+            };
+            outcome
+                .unwrap_or_else(late)
+                .map_err(|(failure, cause)| BucketError::new(failure, &described, cause))
         })
     }
 }

@@ -22,6 +22,8 @@ use tower::{Service, ServiceExt};
 
 use crate::config::{Cloud, ConfigError, Credentials, Provider, TRUST_STORE, wrong};
 
+/// Leaves time to try another address of the host.
+const CONNECT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 /// S3 closes an idle connection after about 20 seconds.
 const IDLE: std::time::Duration = std::time::Duration::from_secs(15);
 
@@ -50,6 +52,7 @@ impl Connector {
         let mut tcp = Tcp::new();
         tcp.enforce_http(false);
         tcp.set_nodelay(true);
+        tcp.set_connect_timeout(Some(CONNECT_TIMEOUT));
         let dialer = Dialer {
             tcp,
             tls: tls.map(|it| it.client_config()),

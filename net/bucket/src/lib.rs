@@ -1,6 +1,6 @@
 //! The object stores of tiered storage. Kafka: a `RemoteStorageManager` plugin.
 //!
-//! The futures need a Tokio runtime with I/O and time. Those of a directory block their thread.
+//! The futures need a Tokio runtime with I/O and time.
 
 mod cloud;
 mod config;
@@ -18,7 +18,9 @@ impl BucketConfig {
     /// Prepares the store. Reads the trust store and the environment, and sends nothing.
     pub fn open(&self) -> Result<Arc<dyn Bucket>, ConfigError> {
         Ok(match &self.place {
-            config::Place::Directory(path) => Arc::new(directory::Directory::new(path.clone())),
+            config::Place::Directory(path, timeout) => {
+                Arc::new(directory::Directory::new(path.clone(), *timeout))
+            }
             config::Place::Cloud(cloud) => {
                 Arc::new(cloud::CloudBucket::open(cloud, &|name| std::env::var(name).ok())?)
             }

@@ -83,8 +83,6 @@ moments! {
     RemoteTrimmed,
     /// Remote segments were compacted.
     RemoteCompacted,
-    /// A deposed leader has missed an object that its manifest names.
-    RemoteObjectGone,
     /// A leader has deleted objects that no manifest names.
     OrphansSwept,
     /// A replica has emptied its log, and continues behind remote records.

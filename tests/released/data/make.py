@@ -93,6 +93,14 @@ class Node:
                 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
                 super.users=User:ANONYMOUS
             """)
+        if (options.format or 0) >= 2:
+            self.file.write_text(self.file.read_text() + f"""
+                remote.log.storage.system.enable=true
+                remote.log.storage.url=file://{directory}/bucket
+                remote.backup.interval.ms=100
+                log.retention.check.interval.ms=200
+                log.initial.task.delay.ms=0
+            """)
         self.offline("storage", "format", "--standalone", "--cluster-id", "ReleasedFixtureCluster", *feature)
 
     def offline(self, *arguments):
@@ -244,6 +252,21 @@ def write_journaled(node):
     raise AssertionError("no round went to the journal")
 
 
+def write_tiered(node):
+    """Remote segments, one of them with an aborted transaction, and the backup for `cluster restore`."""
+    node.create("tiered", 1, remote_storage_enable="true", internal_segment_bytes="1024", local_retention_bytes="1")
+    producer = node.producer(transactional_id="tiered")
+    producer.init_transactions()
+    for number in range(12):
+        producer.begin_transaction()
+        producer.produce("tiered", f"{number:0200}", timestamp=TIME + number)
+        producer.flush()
+        producer.abort_transaction() if number == 1 else producer.commit_transaction()
+    wait_until(lambda: not (node.data / "tiered-0" / f"{0:020}.log").exists())
+    node.expect_records("tiered", 0, " --committed", "read_committed")
+    return ["bucket"]
+
+
 def make_node(options, directory, how):
     node, members = Node(options, directory), ["data", "expected.json"]
     node.start()
@@ -259,6 +282,8 @@ def make_node(options, directory, how):
                 node.stop(signal.SIGTERM)
                 node.offline("quorum", "recover", "--execute")
                 node.start()
+            if options.format >= 2:
+                members += write_tiered(node)
             open_transaction = write_transactions(node)  # noqa: F841 (it stays open while its producer lives)
         sizes = write_journaled(node)
         for topic, partitions in node.topics.items():

@@ -39,7 +39,7 @@ pub struct FinalizeArgs {
 
 #[derive(Debug, Args)]
 pub struct UndoArgs {
-    /// Target level of gracchus.format [default: the previous level]
+    /// Target level of gracchus.format [default: the lowest possible]
     #[arg(long, value_name = "LEVEL")]
     to: Option<i16>,
     #[command(flatten)]
@@ -328,7 +328,7 @@ mod tests {
         // All others were switched off.
         let levels = [(METADATA_VERSION, 30), ("share.version", 1)];
         let releases = Releases {
-            nodes: vec![node(1, 1), node(2, 0)],
+            nodes: vec![node(1, 2), node(2, 1)],
             voters: vec![1, 2, 3],
             levels: levels.map(|(name, level)| (name.to_owned(), level)).into(),
         };
@@ -336,7 +336,7 @@ mod tests {
         let raised: Vec<_> = steps.iter().map(|step| (step.feature, step.to)).collect();
         assert_eq!(
             raised,
-            [(FORMAT, 1), (METADATA_VERSION, 33), ("share.version", 2)]
+            [(FORMAT, 2), (METADATA_VERSION, 33), ("share.version", 2)]
         );
         assert_eq!(
             steps[0].lacking,

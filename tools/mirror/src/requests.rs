@@ -12,7 +12,7 @@ use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, Lis
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 use wire::records::EntryPrefix;
 
-use crate::batches::bytes_of;
+use crate::batches::{bytes_of, stable_end};
 
 /// The most bytes of a request or an answer, but for one batch that is larger.
 pub(crate) const REQUEST_BYTES: usize = 8 << 20;
@@ -22,6 +22,7 @@ const FETCH_BY_NAME: i16 = 12;
 const FETCH_FROM_LEADER: i16 = 10;
 const READ_COMMITTED: i8 = 1;
 const EARLIEST: i64 = -2;
+const EARLIEST_LOCAL: i64 = -4;
 const LATEST: i64 = -1;
 
 /// What a request is for. A broker has one of each under way at most, each on a connection of its own.
@@ -179,7 +180,36 @@ async fn fetch(client: &Client, broker: i32, job: Job, asked: &[Asked]) -> Resul
         }
         answers.extend(fetch_at(client, broker, job, &redirected, FETCH_FROM_LEADER).await?);
     }
+    excuse_remote_reads(client, broker, asked, &mut answers).await?;
     Ok(answers)
+}
+
+/// A broker returns no records while it waits for its bucket. That must not be taken for a gap in the log.
+async fn excuse_remote_reads(
+    client: &Client,
+    broker: i32,
+    asked: &[Asked],
+    answers: &mut Answers,
+) -> Result<(), ClientError> {
+    let looks_like_gap = |it: &&Asked| matches!(answers.get(&it.partition), Some(Ok(Answer::Fetched { data, had_room: true })) if bytes_of(data).is_empty() && it.offset < stable_end(data));
+    let doubtful: Vec<Asked> = asked.iter().filter(looks_like_gap).cloned().collect();
+    if doubtful.is_empty() {
+        return Ok(());
+    }
+    let starts = offsets(client, broker, &doubtful, EARLIEST_LOCAL).await?;
+    for it in &doubtful {
+        if let Some(Ok(Answer::Fetched { had_room, .. })) = answers.get_mut(&it.partition) {
+            *had_room = starts.get(&it.partition).is_some_and(|start| match start {
+                Ok(start) => *start <= it.offset,
+                // So say brokers from before tiered storage.
+                Err(error) => matches!(
+                    error.code,
+                    ErrorCode::UnsupportedVersion | ErrorCode::OffsetNotAvailable
+                ),
+            });
+        }
+    }
+    Ok(())
 }
 
 async fn fetch_at(

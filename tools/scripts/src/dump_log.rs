@@ -45,7 +45,7 @@ const FLAGS: &[Flag] = &[
     flag("print-data-log", "Print keys and values."),
     flag(
         "remote-log-metadata-decoder",
-        "Not supported: Gracchus has no tiered storage.",
+        "Not supported: Gracchus keeps tiered storage metadata in the bucket.",
     ),
     flag(
         "share-group-state-decoder",
@@ -77,7 +77,7 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
 fn options(parsed: &Parsed) -> Result<Options, Misuse> {
     if parsed.has("remote-log-metadata-decoder") {
         return Err(Misuse::plain(
-            "--remote-log-metadata-decoder is not supported: Gracchus has no tiered storage",
+            "--remote-log-metadata-decoder is not supported: Gracchus keeps tiered storage metadata in the bucket",
         ));
     }
     let decoders = [

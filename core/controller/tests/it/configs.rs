@@ -203,7 +203,7 @@ topic t retention.ms=1 retention.ms=2 -> InvalidRequest: duplicate config keys
 topic t retention.ms+=1 -> InvalidConfig: Can't APPEND to key retention.ms
 topic t no.such-=1 -> InvalidConfig: Can't SUBTRACT to key no.such
 topic t cleanup.policy+=shred -> InvalidConfig: Invalid value delete,shred
-topic t remote.storage.enable=true -> InvalidConfig: tiered storage
+topic t remote.storage.enable=true -> InvalidConfig: Tiered Storage functionality is disabled
 broker 1 node.id=7 broker.rack=r -> InvalidRequest: dynamically: [node.id, broker.rack]
 broker all log.retention.ms=x -> InvalidRequest: Invalid value x
 broker all cordoned.log.dirs=* -> InvalidRequest: broker id must be specified

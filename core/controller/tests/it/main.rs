@@ -14,6 +14,7 @@ mod quotas;
 mod reassignments;
 mod restarts;
 mod stage;
+mod tiers;
 mod tokens;
 mod topics;
 mod users;

@@ -204,7 +204,7 @@ fn a_format_needs_controllers_that_register_and_is_never_the_default() {
     );
     let chosen = |level| ChosenLevels::from([(FORMAT.to_owned(), level)]);
     assert_eq!(default_levels(None, &chosen(1)).unwrap()[FORMAT], 1);
-    assert!(default_levels(None, &chosen(2)).is_err());
+    assert!(default_levels(None, &chosen(3)).is_err());
     assert!(default_levels(Some("3.6"), &chosen(1)).is_err());
 }
 

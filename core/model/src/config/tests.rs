@@ -195,7 +195,7 @@ fn a_topic_is_checked_as_a_whole() {
         Err("unknown topic config name: no.such".to_owned())
     );
     assert!(check(&[("segment.bytes", "1000")]).is_err());
-    assert!(check(&[("remote.storage.enable", "true")]).is_err());
+    assert!(check(&[("remote.storage.enable", "true")]).is_ok());
     assert!(check(&[("min.compaction.lag.ms", "2"), ("max.compaction.lag.ms", "1")]).is_err());
     assert_eq!(check(&[("internal.segment.bytes", "1000")]), Ok(()));
     assert!(validate_topic_configs([("retention.ms", None)]).is_err());

@@ -62,7 +62,7 @@ resource_keys! {
     "local.retention.bytes" Long "-2", at_least(-2), same("log.local.retention.bytes"),
         "With tiered storage, the maximum size of the local log before uploaded segments are deleted from it. -2 means retention.bytes, and -1 no limit.";
     "local.retention.ms" Long "-2", at_least(-2), same("log.local.retention.ms"),
-        "With tiered storage, how long uploaded segments stay on local disks. -2 means retention.ms, and -1 no limit. In a compacted topic it is at most max.compaction.lag.ms.";
+        "With tiered storage, how long uploaded segments stay on local disks. -2 means retention.ms, and -1 no limit. In a compacted topic -2 means at most an hour, and no value exceeds max.compaction.lag.ms.";
     "max.compaction.lag.ms" Long "9223372036854775807", at_least(1), same("log.cleaner.max.compaction.lag.ms"),
         "The maximum time that a record remains uncompacted. After this time its log is compacted regardless of the dirty ratio.";
     "max.decompressed.message.bytes" Int "104857600", between(1, 2_147_483_639), same("max.decompressed.message.bytes"),

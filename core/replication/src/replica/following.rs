@@ -163,7 +163,7 @@ impl<P, F: Clone> Replica<P, F> {
         }
         self.raise_watermark(marks.high_watermark.min(self.log.log_end_offset()), woken);
         if let Some(tier) = marks.tier {
-            self.take_tier_marks(tier);
+            self.take_tier_marks(tier, marks.log_start_offset);
         }
         let start = marks.log_start_offset.min(self.high_watermark);
         if self.log.set_log_start_offset(start) {

@@ -99,6 +99,7 @@ pub struct OffsetPlan {
     readable: Offset,
     /// Rule 39: until the watermark is in this leader's own epoch, an older leader may have committed more.
     is_behind: bool,
+    decompression_limit: wire::records::DecompressionLimit,
     leader_epoch: LeaderEpoch,
 }
 
@@ -112,6 +113,7 @@ impl<P, F: Clone> Replica<P, F> {
     ) -> Result<OffsetPlan, LeaderRefusal> {
         let leading = self.leading(current_leader_epoch)?;
         Ok(OffsetPlan {
+            decompression_limit: self.log.config().decompression_limit,
             log: self.log.reader(),
             query,
             readable: self.readable(isolation),
@@ -174,6 +176,7 @@ impl OffsetPlan {
                 offsets: earliest..local_start,
                 leader_epoch: self.leader_epoch,
                 local,
+                decompression_limit: self.decompression_limit,
             })));
         }
         local.ok_or(OffsetsRefused::NotAvailable)

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use model::{BrokerId, LeaderEpoch, Offset};
 use planted::Plant;
 use storage::{CutTicket, LogConfig, LogToTier, RemoteState, TierMode};
+use wire::records::DecompressionLimit;
 
 use super::super::error::CutRefused;
 use super::super::waits::Woken;
@@ -86,6 +87,8 @@ pub struct TierLookup {
     pub leader_epoch: LeaderEpoch,
     /// The result for the local log; `None` while a new leader does not know what is committed.
     pub local: Option<FoundOffset>,
+    /// That of the topic.
+    pub decompression_limit: DecompressionLimit,
 }
 
 impl<P, F: Clone> Replica<P, F> {
@@ -166,8 +169,10 @@ impl<P, F: Clone> Replica<P, F> {
     }
 
     /// A follower whose log matches the leader's takes over how far the bucket covers it.
-    pub(super) fn take_tier_marks(&mut self, marks: TierMarks) {
+    pub(super) fn take_tier_marks(&mut self, marks: TierMarks, start: Offset) {
         if self.has_tier_generation(marks.generation) {
+            // Before tiering was enabled, it may have deleted more than the leader has uploaded.
+            self.log.set_remote_start(start.min(self.log.earliest_offset()));
             self.log.raise_tiered_end(marks.end.min(self.high_watermark));
         }
     }

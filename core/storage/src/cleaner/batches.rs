@@ -96,3 +96,32 @@ impl BatchCleaner {
         })
     }
 }
+
+/// Notices aborted transactions that their index has lost, for who copies batches together with that index.
+#[derive(Debug)]
+pub struct AbortCheck(Transactions);
+
+impl AbortCheck {
+    /// `aborted` are the indexed transactions that overlap the batches.
+    pub fn new(aborted: &[AbortedTransaction]) -> AbortCheck {
+        let mut transactions = Transactions::default();
+        transactions.expect_only(aborted);
+        AbortCheck(transactions)
+    }
+
+    /// Takes the next batch. Returns `false` for a marker that aborts records which were taken for committed.
+    pub fn passes(&mut self, batch: &Batch) -> bool {
+        if !batch.header().attributes.is_control() {
+            self.0.is_aborted(batch.header());
+            return true;
+        }
+        let is_listed = !self.0.is_unlisted_abort(batch);
+        self.0.marker(batch);
+        is_listed
+    }
+
+    /// Whether records were taken for committed whose marker has not come yet.
+    pub fn awaits_marker(&self) -> bool {
+        self.0.awaits_marker()
+    }
+}

@@ -32,7 +32,7 @@ use wire::records::BatchHeader;
 
 use crate::log::{Exchange, LogToClean, ReadError};
 use crate::segment::{Segment, remove_unfinished};
-pub use batches::BatchCleaner;
+pub use batches::{AbortCheck, BatchCleaner};
 pub use dirt::Dirt;
 use filter::{Fate, Filter, Position};
 use key_hash::KeyHasher;

@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use model::Offset;
 
+use super::remote::TierMode;
 use super::replay::drop_old_snapshots;
 use super::{AppendError, Log, ReadError, WriteState};
 use crate::segment::{Segment, SegmentFiles, is_leap};
@@ -215,6 +216,10 @@ impl Log {
         let below = self.count_below_start();
         let limits = (self.config.retention_ms, self.config.retention_bytes);
         below.max(match &self.config.tier {
+            // As in Kafka, this is how an operator frees the disk while the bucket is down.
+            Some(tier) if tier.mode == TierMode::CopyDisabled && self.config.cleanup.delete => {
+                self.count_beyond(limits, now_ms, high_watermark)
+            }
             Some(tier) => self.count_released(tier, now_ms, high_watermark),
             None if self.config.cleanup.delete => self.count_beyond(limits, now_ms, high_watermark),
             None => 0,

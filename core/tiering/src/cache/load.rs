@@ -126,6 +126,13 @@ impl Load {
         }
     }
 
+    /// The size of the index that it keeps alive.
+    pub(super) fn pinned_bytes(&self) -> usize {
+        self.index
+            .as_ref()
+            .map_or(0, |_| self.segment.index_length as usize)
+    }
+
     pub(super) fn keys(&self) -> impl Iterator<Item = Key> {
         let ends = self.blocks.iter().map(|block| Offset(block.end_offset));
         ends.chain(self.index.is_none().then_some(Offset::NONE))

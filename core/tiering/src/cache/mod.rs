@@ -76,6 +76,8 @@ pub struct Cache<W> {
     /// Loads that have their room, and those that wait for it.
     ready: VecDeque<(Load, Room)>,
     waiting: VecDeque<Load>,
+    /// The size of the indexes that waiting loads keep alive. It stays within half the capacity, so the first always gets room.
+    pinned: usize,
 }
 
 impl<W> Cache<W> {
@@ -88,6 +90,7 @@ impl<W> Cache<W> {
             evictable: BTreeSet::new(),
             ready: VecDeque::new(),
             waiting: VecDeque::new(),
+            pinned: 0,
         }
     }
 
@@ -107,7 +110,9 @@ impl<W> Cache<W> {
             Some(ready) => ready,
             None => {
                 let room = self.reserve(self.waiting.front()?.bytes(), now_ms)?;
-                (self.waiting.pop_front()?, room)
+                let load = self.waiting.pop_front()?;
+                self.pinned -= self.room_for(load.pinned_bytes());
+                (load, room)
             }
         };
         Some(load.with_room(room))
@@ -140,9 +145,13 @@ impl<W> Cache<W> {
         self.entries.remove(&key).is_some()
     }
 
-    /// A load that is larger than the cache gets all of it.
+    /// What is larger than half the cache counts as half.
+    fn room_for(&self, bytes: usize) -> usize {
+        bytes.min(self.capacity / 2)
+    }
+
     fn reserve(&mut self, bytes: usize, now_ms: i64) -> Option<Room> {
-        let bytes = bytes.min(self.capacity);
+        let bytes = self.room_for(bytes);
         while self.used_bytes() + bytes > self.capacity {
             if !self.evict_one(now_ms) {
                 return None;
@@ -156,9 +165,11 @@ impl<W> Cache<W> {
     fn demand(&mut self, load: Load, waiter: W, now_ms: i64) {
         let (first, mut waiter) = (load.keys().next(), Some(waiter));
         if let Err(load) = self.start(load, now_ms) {
-            if self.queued() >= QUEUED_MAX {
+            let pinned = self.pinned + self.room_for(load.pinned_bytes());
+            if self.queued() >= QUEUED_MAX || pinned > self.capacity / 2 {
                 return;
             }
+            self.pinned = pinned;
             self.entries
                 .extend(load.keys().map(|key| (key, Entry::Loading(Vec::new()))));
             self.waiting.push_back(*load);

@@ -125,8 +125,11 @@ impl<W> Cache<W> {
             // A clock that was set back must not prolong a failure.
             Some(&Entry::Done(Err(_), until_ms)) if !(until_ms - FAILED_MS..until_ms).contains(&now_ms) => {
                 self.evictable.remove(&(until_ms, key));
-                self.entries.remove(&key);
-                Probe::Missing
+                match self.entries.remove(&key) {
+                    // A reader that asks seldom must learn of it too.
+                    Some(Entry::Done(Err(error), _)) if !error.is_transient() => Probe::Done(Err(error)),
+                    _ => Probe::Missing,
+                }
             }
             Some(Entry::Done(Err(error), _)) if error.is_transient() => Probe::Later,
             Some(Entry::Done(result, _)) => Probe::Done(result.clone()),

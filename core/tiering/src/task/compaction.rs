@@ -34,11 +34,17 @@ enum Phase {
 }
 
 impl Task {
-    /// The segments with new keys that are past `min.compaction.lag.ms`.
-    fn dirty(&self, config: &LogConfig, now_ms: i64) -> &[RemoteSegment] {
+    /// The segments with new keys that are past `min.compaction.lag.ms`, and no longer local: a consumer that has read a value
+    /// locally must still find its tombstone.
+    fn dirty(&self, leader: &TierLeader, now_ms: i64) -> &[RemoteSegment] {
         let new = self.view.manifest.segments_from(self.view.manifest.compacted);
-        let lag_ms = config.min_compaction_lag_ms;
-        let is_old = |it: &&RemoteSegment| lag_ms == 0 || now_ms.saturating_sub(it.date()) >= lag_ms;
+        let (lag_ms, local_start) = (
+            leader.config.min_compaction_lag_ms,
+            leader.log.reader().log_start_offset(),
+        );
+        let is_old = |it: &&RemoteSegment| {
+            it.end <= local_start && (lag_ms == 0 || now_ms.saturating_sub(it.date()) >= lag_ms)
+        };
         new.get(..new.iter().take_while(is_old).count())
             .unwrap_or_default()
     }
@@ -49,7 +55,7 @@ impl Task {
             return self.pass.is_some();
         }
         let bytes = |segments: &[RemoteSegment]| segments.iter().map(|it| it.bytes).sum::<u64>();
-        let dirty = self.dirty(config, now_ms);
+        let dirty = self.dirty(leader, now_ms);
         let clean_bytes = manifest.bytes - bytes(manifest.segments_from(manifest.compacted));
         let ratio = bytes(dirty) as f64 / (bytes(dirty) + clean_bytes).max(1) as f64;
         let is_overdue = |it: &RemoteSegment| now_ms.saturating_sub(it.date()) > config.max_compaction_lag_ms;
@@ -65,7 +71,7 @@ impl Task {
         now_ms: i64,
     ) -> Result<Done, TierError> {
         let config = &*leader.config;
-        let pass = self.pass.take().or_else(|| self.begin_pass(config, now_ms));
+        let pass = self.pass.take().or_else(|| self.begin_pass(leader, now_ms));
         let Some(mut pass) = pass.filter(|_| config.cleanup.compact) else {
             return Ok(Done::Nothing);
         };
@@ -81,11 +87,11 @@ impl Task {
         Ok(Done::Nothing)
     }
 
-    fn begin_pass(&mut self, config: &LogConfig, now_ms: i64) -> Option<Box<Pass>> {
+    fn begin_pass(&mut self, leader: &TierLeader, now_ms: i64) -> Option<Box<Pass>> {
         let secret = [self.random.bits(), self.random.bits()];
         let (from, upto) = (
             self.view.manifest.compacted.max(self.view.manifest.start),
-            self.dirty(config, now_ms).last()?.end,
+            self.dirty(leader, now_ms).last()?.end,
         );
         Some(Box::new(Pass {
             cleaner: BatchCleaner::new(self.limits.cleaner, secret, upto.0.abs_diff(from.0), now_ms),

@@ -11,6 +11,7 @@ mod upload;
 use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use metadata::image::Tier;
 use model::{LeaderEpoch, Offset};
 use planted::Plant;
@@ -18,6 +19,7 @@ use replication::{Replica, TierLeader, Woken};
 use storage::{CleanerLimits, EpochStart, Random, RemoteState};
 
 use crate::bucket::{Bucket, Request, Response, Version};
+use crate::catalog::find_marker;
 use crate::error::TierError;
 use crate::manifest::{Manifest, Page, RemoteSegment, View, Writer};
 use crate::names::{Name, PartitionDir};
@@ -27,6 +29,8 @@ use compaction::Pass;
 /// The backoff after the first failure. It doubles up to the next constant.
 const BACKOFF_MIN_MS: i64 = 100;
 const BACKOFF_MAX_MS: i64 = 5_000;
+/// So many failures in a row take about ten seconds.
+const RACES_MAX: u32 = 6;
 
 /// Sizes and intervals. Tests and the simulator make them small.
 #[derive(Clone, Copy, Debug)]
@@ -128,6 +132,8 @@ enum Access {
 #[derive(Debug)]
 pub struct Task {
     tier: Tier,
+    /// The cluster whose marker the bucket must have.
+    cluster_id: Option<Arc<str>>,
     limits: Limits,
     random: Random,
     view: Arc<View>,
@@ -138,6 +144,7 @@ pub struct Task {
     pass: Option<Box<Pass>>,
     /// When each kind of work may run next.
     retry_ms: i64,
+    upload_ms: i64,
     poll_ms: i64,
     garbage_ms: i64,
     compact_ms: i64,
@@ -159,18 +166,28 @@ impl Task {
             }),
             has_view: false,
             tier,
+            cluster_id: None,
             limits,
             random: Random::new(seed),
             access: Access::Unknown,
             staged: None,
             pass: None,
             retry_ms: 0,
+            upload_ms: 0,
             poll_ms: 0,
             garbage_ms: 0,
             compact_ms: 0,
             sweep_ms: i64::MAX,
             failures: 0,
             errors: Default::default(),
+        }
+    }
+
+    /// Makes it look for a cluster's marker before it creates a manifest: a directory that is not mounted looks empty.
+    pub fn in_bucket_of(self, cluster_id: Arc<str>) -> Task {
+        Task {
+            cluster_id: Some(cluster_id),
+            ..self
         }
     }
 
@@ -182,6 +199,14 @@ impl Task {
     /// Why the partition's tiering does not work, if it does not.
     pub fn error(&self) -> Option<&TierError> {
         self.errors.iter().flatten().next()
+    }
+
+    /// The same without what a change of leader explains, unless that lasts.
+    pub fn lasting_error(&self) -> Option<&TierError> {
+        self.errors
+            .iter()
+            .flatten()
+            .find(|error| !error.is_race() || self.failures > RACES_MAX)
     }
 
     /// Whether it holds the memory of a compaction.
@@ -267,7 +292,13 @@ impl Task {
         // Reading a manifest again is no progress while it cannot be written.
         let is_progress = error.is_none() && (*step != Step::Load || self.tier.is_read_replica);
         if is_progress {
-            (*slot, self.failures) = (None, 0);
+            *slot = None;
+        }
+        match step {
+            // Some stores take one write a second for each key, so the next swap keeps the backoff.
+            Step::Fence if is_progress && self.failures > 0 => *next_ms = backoff_ms,
+            _ if is_progress => self.failures = 0,
+            _ => {}
         }
         if let Some(error) = error {
             (*slot, *next_ms, self.failures) =
@@ -275,6 +306,9 @@ impl Task {
         }
         if error.is_some() && matches!(step, Step::Upload(_) | Step::Compact) {
             (self.pass, self.sweep_ms) = (None, self.sweep_ms.min(due_ms));
+        }
+        if matches!(error, Some(TierError::Damaged { .. })) {
+            self.upload_ms = later_ms;
         }
         if matches!(step, Step::Sync | Step::Adopt) {
             self.retry_ms = self.retry_ms.max(now_ms.saturating_add(BACKOFF_MIN_MS));
@@ -313,6 +347,14 @@ impl Task {
                 false => TierError::Superseded(manifest.writer.leader_epoch),
             });
         }
+        let known_end = leader.log.reader().tiered_end().unwrap_or_default();
+        if manifest.end < known_end || manifest.counter < self.view.manifest.counter {
+            let cause =
+                format!("it is older than one that was read before, which reached offset {known_end}");
+            return Err(TierError::corrupt(&dir.manifest(), cause));
+        }
+        // An upload whose swap has failed is added again, unless that swap was applied.
+        self.staged.take_if(|it| it.name.base_offset < manifest.end);
         self.set_manifest(manifest);
         (self.access, self.poll_ms) = (
             Access::Loaded(version),
@@ -324,6 +366,9 @@ impl Task {
     /// A manifest is written before any segment. Segments without one must not be swept as orphans.
     async fn first_manifest(&self, bucket: &dyn Bucket, leader: &TierLeader) -> Result<Manifest, TierError> {
         let (dir, log) = (&self.view.dir, leader.log.reader());
+        if let Some(cluster_id) = &self.cluster_id {
+            find_marker(bucket, cluster_id).await?;
+        }
         let objects = bucket.list_objects(dir.as_str()).await?;
         if objects.iter().any(|object| Name::of_object(object).is_some()) || self.view.manifest.counter > 0 {
             return Err(TierError::corrupt(&dir.manifest(), "it does not exist any more"));
@@ -389,7 +434,10 @@ impl Task {
             (self.pass, self.sweep_ms) = (None, self.sweep_ms.min(due_ms));
             return Err(error);
         }
-        self.swap(bucket, manifest).await.map(|()| done)
+        let swapped = self.swap(bucket, manifest).await;
+        self.staged = Some(segment)
+            .filter(|_| swapped.is_err() && base_offset >= end && !Plant::TierTrustsFailure.is_planted());
+        swapped.map(|()| done)
     }
 
     /// Moves the oldest entries into a page when the manifest has too many.
@@ -474,7 +522,11 @@ impl Task {
             .last()
             .filter(|it| it.name.writer.term == self.tier.term)
         {
-            state.producers = last.load_producers(bucket, dir).await?;
+            state.producers = match last.load_producers(bucket, dir).await {
+                // One bad object must not keep the partition offline. Its readers report it.
+                Err(error) if !error.is_transient() => Bytes::new(),
+                loaded => loaded?,
+            };
             state
                 .close_transactions()
                 .map_err(|error| TierError::corrupt(&last.last_piece(dir), error))?;

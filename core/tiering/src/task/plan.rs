@@ -8,6 +8,16 @@ use storage::TierMode;
 
 use super::{Access, Step, Task};
 
+impl Step {
+    /// Whether it may take long. The others only read or write the manifest, and a client may be waiting for them.
+    pub fn is_long(&self) -> bool {
+        matches!(
+            self,
+            Step::Upload(_) | Step::Compact | Step::Sweep | Step::DeleteGarbage
+        )
+    }
+}
+
 impl Task {
     /// What is to be done now, if anything.
     pub fn next_step(&self, leader: &TierLeader, now_ms: i64) -> Option<Step> {
@@ -80,13 +90,16 @@ impl Task {
 
     /// The next sealed segment, from the manifest's end on: replicas roll at different offsets. All its transactions have ended.
     fn next_upload(&self, leader: &TierLeader, now_ms: i64) -> Option<Range<Offset>> {
-        let tier = leader.config.tier.filter(|tier| tier.mode == TierMode::Copy)?;
+        let tier = leader
+            .config
+            .tier
+            .filter(|tier| tier.mode == TierMode::Copy && now_ms >= self.upload_ms)?;
         let next = leader
             .log
             .reader()
             .pending_segments(self.view.manifest.end)
             .next()?;
-        let is_old = |date: i64| tier.copy_lag_ms == 0 || now_ms.saturating_sub(date) >= tier.copy_lag_ms;
+        let is_old = |date: i64| !(0..tier.copy_lag_ms).contains(&now_ms.saturating_sub(date));
         let is_due = next.max_timestamp.is_none_or(is_old) || next.newer_bytes >= tier.copy_lag_bytes;
         (is_due && next.offsets.end <= leader.stable_end).then_some(next.offsets)
     }

@@ -1,11 +1,11 @@
-//! Uploads a local segment. Every batch is verified first, so corruption is never copied.
+//! Uploads a local segment. It is verified first, because the other replicas delete theirs once the bucket has it.
 
 use std::ops::Range;
 
 use model::Offset;
 use replication::TierLeader;
-use storage::FirstBatch;
-use wire::records::{BatchError, entries};
+use storage::{AbortCheck, FirstBatch, LogReader, ReadError};
+use wire::records::{BatchError, Entry, entries};
 
 use super::{Done, Task};
 use crate::bucket::Bucket;
@@ -14,6 +14,60 @@ use crate::segment::SegmentWriter;
 
 /// How much is read from the disk at a time.
 const READ_BYTES: usize = 1 << 20;
+/// How many such reads look for the markers of transactions that end after the segment.
+const MARKER_READS: usize = 64;
+
+fn damaged(offset: Offset, cause: impl std::fmt::Display) -> TierError {
+    let cause = cause.to_string();
+    TierError::Damaged { offset, cause }
+}
+
+fn unreadable(offset: Offset, error: ReadError) -> TierError {
+    match error {
+        ReadError::OutOfRange { .. } => error.into(),
+        error => damaged(offset, error),
+    }
+}
+
+/// The next verified batches within `offsets`, whose start moves behind them. None where compaction or a mirror has left a gap.
+fn read(log: &LogReader, offsets: &mut Range<Offset>) -> Result<Vec<Entry>, TierError> {
+    let read = log.read(offsets.start, READ_BYTES, offsets.end, FirstBatch::Whole);
+    let bytes = read.and_then(|it| it.records.to_bytes().map_err(ReadError::Disk));
+    let (bytes, mut all) = (
+        bytes.map_err(|error| unreadable(offsets.start, error))?,
+        Vec::new(),
+    );
+    for entry in entries(&bytes) {
+        let entry = match entry {
+            Err(BatchError::Truncated { .. }) if !all.is_empty() => break,
+            entry => entry
+                .and_then(|it| it.verify_crc().map(|()| it))
+                .map_err(|error| damaged(offsets.start, error))?,
+        };
+        if !offsets.contains(&entry.last_offset()) {
+            return Err(damaged(offsets.start, "offsets are out of order"));
+        }
+        offsets.start = Offset(entry.last_offset().0 + 1);
+        all.push(entry);
+    }
+    Ok(all)
+}
+
+fn check_abort(check: &mut AbortCheck, log: &LogReader, entry: &Entry) -> Result<(), TierError> {
+    match entry {
+        Entry::Batch(batch) if !check.passes(batch) => {
+            let marker = batch.header().base_offset;
+            Err(damaged(
+                marker,
+                ReadError::UnlistedAbort {
+                    segment: log.segment_start(marker),
+                    marker,
+                },
+            ))
+        }
+        _ => Ok(()),
+    }
+}
 
 impl Task {
     pub(super) async fn upload(
@@ -23,36 +77,51 @@ impl Task {
         offsets: Range<Offset>,
         now_ms: i64,
     ) -> Result<Done, TierError> {
-        let (log, name) = (leader.log.reader(), self.new_name(offsets.start));
+        let (log, name, Range { start, end }) = (leader.log.reader(), self.new_name(offsets.start), offsets);
+        if log.short_segments().contains(&log.segment_start(start)) {
+            return Err(damaged(
+                start,
+                format_args!("records are missing before offset {end}"),
+            ));
+        }
         // Including those whose markers are in later segments.
-        let aborted = log.aborted_transactions(offsets.start, offsets.end)?;
-        let producers = leader.log.state_at(offsets.end)?.producers;
-        let mut writer = SegmentWriter::new(bucket, &self.view.dir, self.limits, (name, offsets.end), now_ms);
-        let mut next = offsets.start;
-        while next < offsets.end {
-            let read = log.read(next, READ_BYTES, offsets.end, FirstBatch::Whole)?;
-            let bytes = read.records.to_bytes().map_err(storage::ReadError::Disk)?;
-            if bytes.is_empty() {
-                // Compaction or a mirror has left a gap.
+        let aborted = log
+            .aborted_transactions(start, end)
+            .map_err(|error| unreadable(start, error))?;
+        let producers = leader
+            .log
+            .state_at(end)
+            .map_err(|error| unreadable(start, error))?
+            .producers;
+        let mut writer = SegmentWriter::new(bucket, &self.view.dir, self.limits, (name, end), now_ms);
+        let (mut check, mut rest) = (AbortCheck::new(&aborted), start..end);
+        while !rest.is_empty() {
+            let entries = read(log, &mut rest)?;
+            if entries.is_empty() {
                 break;
             }
-            let from = next;
-            for entry in entries(&bytes) {
-                let corrupt = |cause: &dyn std::fmt::Display| {
-                    TierError::Log(format!("the log is corrupt at offset {next}: {cause}"))
-                };
-                let entry = match entry {
-                    Err(BatchError::Truncated { .. }) if next > from => break,
-                    entry => entry
-                        .and_then(|it| it.verify_crc().map(|()| it))
-                        .map_err(|error| corrupt(&error))?,
-                };
-                if !(next..offsets.end).contains(&entry.last_offset()) {
-                    return Err(corrupt(&"offsets are out of order"));
-                }
-                next = Offset(entry.last_offset().0 + 1);
-                writer.add(entry.bytes(), next, entry.max_timestamp()).await?;
+            for entry in entries {
+                check_abort(&mut check, log, &entry)?;
+                writer
+                    .add(
+                        entry.bytes(),
+                        Offset(entry.last_offset().0 + 1),
+                        entry.max_timestamp(),
+                    )
+                    .await?;
             }
+        }
+        let mut later = end..log.log_end_offset();
+        for _ in 0..MARKER_READS {
+            if !check.awaits_marker() || later.is_empty() {
+                break;
+            }
+            let is_marker =
+                |it: &&Entry| matches!(it, Entry::Batch(batch) if batch.header().attributes.is_control());
+            read(log, &mut later)?
+                .iter()
+                .filter(is_marker)
+                .try_for_each(|it| check_abort(&mut check, log, it))?;
         }
         self.staged = Some(writer.finish(&aborted, &producers).await?);
         Ok(Done::Nothing)

@@ -10,12 +10,13 @@ use bytes::Bytes;
 use coordinator::GroupStanding;
 use metadata::Image;
 use model::Offset;
-use replication::{Isolation, OffsetQuery};
+use replication::{FetchRefused, Isolation, OffsetQuery};
+use storage::AbortedTransaction;
 use tiering::backup::{
     Part, SCHEMAS_TOPIC, TierBackup, TierBackupOffset, TierBackupRecord, encode_metadata, fingerprint,
 };
 use tiering::{Bucket, TierError};
-use wire::records::{DecompressionLimit, Entry, entries};
+use wire::records::{BatchHeader, DecompressionLimit, Entry, entries};
 
 #[derive(Default)]
 pub(super) struct Backups {
@@ -150,9 +151,18 @@ fn newest_records(partition: &HostedPartition) -> Result<Option<Vec<TierBackupRe
     let unreadable = |error: &dyn std::fmt::Display| TierError::Log(format!("{SCHEMAS_TOPIC}: {error}"));
     let mut newest: BTreeMap<Bytes, (Offset, Option<Bytes>)> = BTreeMap::new();
     while next < end {
-        let fetched = partition
-            .read_log(next, 1 << 20)
-            .map_err(|error| unreadable(&error))?;
+        let fetched = match partition.read_isolated(next, 1 << 20, Isolation::ReadCommitted) {
+            Err(FetchRefused::InTier(_)) => return Ok(None),
+            fetched => fetched.map_err(|error| unreadable(&error))?,
+        };
+        // The registry writes in transactions, and a fenced node's are aborted.
+        let is_hidden = |header: &BatchHeader| {
+            let covers = |it: &AbortedTransaction| {
+                it.producer_id == header.producer_id
+                    && (it.first_offset..it.last_offset).contains(&header.base_offset)
+            };
+            header.attributes.is_control() || fetched.aborted.iter().flatten().any(covers)
+        };
         let (bytes, from) = (
             fetched.records.to_bytes().map_err(|error| unreadable(&error))?,
             next,
@@ -163,7 +173,7 @@ fn newest_records(partition: &HostedPartition) -> Result<Option<Vec<TierBackupRe
         {
             entry.verify_crc().map_err(|error| unreadable(&error))?;
             next = Offset(entry.last_offset().0 + 1);
-            if matches!(&entry, Entry::Batch(batch) if batch.header().attributes.is_control()) {
+            if matches!(&entry, Entry::Batch(batch) if is_hidden(batch.header())) {
                 continue;
             }
             for record in entry

@@ -16,6 +16,7 @@ use broker_config::Layers;
 use broker_runtime::clock::steady_ms;
 use metadata::Image;
 use metadata::image::{BUCKET_INITIALIZED, ConfigKind, Purge};
+use model::ErrorCode;
 use model::config::topic_key;
 use tiering::catalog::{self, TierTopic};
 use tiering::check::Check;
@@ -34,6 +35,8 @@ use backup::Backups;
 /// The longest and the shortest time between two rounds.
 const TICK: Duration = Duration::from_secs(1);
 const PAUSE: Duration = Duration::from_millis(50);
+/// More conflicts in a row are no race between two brokers.
+const RACES_MAX: u32 = 3;
 /// A purge is repeated after this time, for the uploads that were in flight: twice the default timeout of a request.
 const SECOND_PURGE_MS: i64 = 60_000;
 
@@ -84,6 +87,7 @@ impl BucketUpkeep {
                     purged_ms: BTreeMap::new(),
                     verified_ms: None,
                     error: None,
+                    failures: 0,
                     node,
                     bucket,
                     for_replicas,
@@ -118,6 +122,8 @@ struct Rounds {
     /// When the marker was last seen.
     verified_ms: Option<i64>,
     error: Option<String>,
+    /// The number of rounds in a row that have failed.
+    failures: u32,
 }
 
 impl Rounds {
@@ -149,8 +155,9 @@ impl Rounds {
             .as_ref()
             .map(ToString::to_string)
             .unwrap_or_default();
+        self.failures = error.as_ref().map_or(0, |_| self.failures.saturating_add(1));
         let error = error
-            .filter(|it| !it.is_race())
+            .filter(|it| !it.is_race() || self.failures > RACES_MAX)
             .map(|error| format!("{bucket}: {error}"));
         match (&error, &self.error) {
             (Some(error), None) => tracing::warn!(
@@ -202,8 +209,7 @@ impl Rounds {
             "",
             &[(BUCKET_INITIALIZED, is_used.then_some("true"))],
         )
-        .await;
-        Ok(())
+        .await
     }
 
     /// Also probes the bucket, so that an outage shows while no partition needs it.
@@ -216,10 +222,11 @@ impl Rounds {
             return Ok(());
         }
         catalog::find_marker(&*self.bucket, &self.node.cluster_id).await?;
-        let started = self
-            .node
-            .replicas()
-            .start_tiering(self.for_replicas.clone(), &config, &self.node.halt);
+        let started = self.node.replicas().start_tiering(
+            (self.for_replicas.clone(), &self.node.cluster_id),
+            &config,
+            &self.node.halt,
+        );
         started.map_err(|error| TierError::Unfit(format!("cannot start a thread: {error}")))?;
         self.verified_ms = Some(steady_ms());
         Ok(())
@@ -278,12 +285,14 @@ impl Rounds {
                     self.purged_ms.insert(purge.location, steady_ms());
                 }
                 Ok(_) => {
-                    self.tell_controller(
-                        ConfigKind::PURGE,
-                        &purge.location,
-                        &Purge::SETTINGS.map(|it| (it, None)),
+                    result = result.and(
+                        self.tell_controller(
+                            ConfigKind::PURGE,
+                            &purge.location,
+                            &Purge::SETTINGS.map(|it| (it, None)),
+                        )
+                        .await,
                     )
-                    .await
                 }
                 Err(error) if error.is_transient() => return Err(error),
                 Err(error) => result = Err(error),
@@ -293,7 +302,12 @@ impl Rounds {
     }
 
     /// Sets or deletes settings of a private resource. If that fails, the metadata still calls for it in the next round.
-    async fn tell_controller(&self, kind: ConfigKind, resource: &str, settings: &[(&str, Option<&str>)]) {
+    async fn tell_controller(
+        &self,
+        kind: ConfigKind,
+        resource: &str,
+        settings: &[(&str, Option<&str>)],
+    ) -> Result<(), TierError> {
         let config = |(name, value): &(&str, Option<&str>)| AlterableConfig {
             name: (*name).into(),
             config_operation: i8::from(value.is_none()),
@@ -307,16 +321,22 @@ impl Rounds {
             }],
             validate_only: false,
         };
-        match self.node.cluster.ask_controller(QUESTION, |_| request).await {
-            Ok(response) => {
-                for refused in response.responses.iter().filter(|it| it.error_code != 0) {
-                    tracing::warn!(
-                        "the controller refused a tiered storage update with error code {}",
-                        refused.error_code
-                    );
-                }
-            }
-            Err(error) => tracing::debug!("cannot send a tiered storage update to the controller: {error}"),
+        let response = self.node.cluster.ask_controller(QUESTION, |_| request).await;
+        let response = response.inspect_err(|error| {
+            tracing::debug!("cannot send a tiered storage update to the controller: {error}")
+        });
+        let codes = response
+            .into_iter()
+            .flat_map(|it| it.responses)
+            .map(|it| it.error_code);
+        match codes
+            .into_iter()
+            .find(|code| *code != 0 && *code != ErrorCode::NotController.code())
+        {
+            Some(code) => Err(TierError::Unfit(format!(
+                "the controller refused a tiered storage update with error code {code}"
+            ))),
+            None => Ok(()),
         }
     }
 }

@@ -1,90 +1,15 @@
 //! A killed node is replaced without any timeout, and a paused one is not.
 
-use std::cell::RefCell;
-use std::fs::{self, File};
-use std::process::Command;
-
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
-use tempfile::TempDir;
 
-use crate::gracchus::{BINARY, Done, run, run_connected};
-use crate::growing::{Node, until};
+use crate::growing::until;
+use crate::three_nodes::Cluster;
 
-const IDS: [usize; 3] = [1, 2, 3];
 /// Longer than any test may take.
 const NO_TIMEOUTS: &str = "broker.session.timeout.ms=3600000\ncontroller.quorum.fetch.timeout.ms=3600000";
 
-/// Three combined nodes.
-struct Cluster {
-    dir: TempDir,
-    addresses: [String; 3],
-    nodes: RefCell<[Option<Node>; 3]>,
-}
-
 impl Cluster {
-    fn start(settings: &str) -> Cluster {
-        let [addresses, controllers] = [(); 2].map(|()| IDS.map(|_| testkit::free_address().to_string()));
-        let voters = IDS.map(|id| format!("{id}@{}", controllers[id - 1])).join(",");
-        let cluster = Cluster {
-            dir: tempfile::tempdir().unwrap(),
-            addresses,
-            nodes: RefCell::default(),
-        };
-        for id in IDS {
-            let (file, data) = (cluster.path(id, "properties"), cluster.path(id, "data"));
-            let (address, controller) = (&cluster.addresses[id - 1], &controllers[id - 1]);
-            let properties = format!(
-                "process.roles=broker,controller\nnode.id={id}\ncontroller.quorum.voters={voters}\n\
-                 controller.listener.names=CONTROLLER\nlisteners=PLAINTEXT://{address},CONTROLLER://{controller}\n\
-                 log.dirs={data}\nbroker.heartbeat.interval.ms=100\n{settings}\n"
-            );
-            fs::write(&file, properties).unwrap();
-            run(
-                &[
-                    "storage",
-                    "format",
-                    "--cluster-id=ZmFpbG92ZXItdGVzdC0wMQ",
-                    "--config",
-                    &file,
-                ],
-                "",
-            )
-            .ok();
-            cluster.launch(id);
-        }
-        until(|| {
-            IDS.iter()
-                .all(|id| cluster.log(*id).contains("Kafka Server started"))
-        });
-        cluster
-    }
-
-    fn path(&self, id: usize, ending: &str) -> String {
-        format!("{}/{id}.{ending}", self.dir.path().display())
-    }
-
-    fn launch(&self, id: usize) {
-        let log = File::create(self.path(id, "log")).unwrap();
-        let mut command = Command::new(BINARY);
-        command.args(["server", &self.path(id, "properties")]);
-        let child = command.stderr(log.try_clone().unwrap()).stdout(log).spawn();
-        self.nodes.borrow_mut()[id - 1] = Some(Node(child.unwrap()));
-    }
-
-    fn log(&self, id: usize) -> String {
-        fs::read_to_string(self.path(id, "log")).unwrap()
-    }
-
-    fn has_logged(&self, text: &str) -> bool {
-        IDS.iter().any(|id| self.log(*id).contains(text))
-    }
-
-    fn run_at(&self, id: usize, line: &str) -> Done {
-        let line = format!("{line} --bootstrap-server {}", self.addresses[id - 1]);
-        run_connected(&line.split(' ').collect::<Vec<_>>(), "one\n")
-    }
-
     fn controller(&self) -> usize {
         let quorum: Value = serde_json::from_str(&self.run_at(1, "quorum describe -o json").ok()).unwrap();
         usize::try_from(quorum["leader"].as_u64().unwrap()).unwrap()

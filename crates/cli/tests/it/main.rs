@@ -40,6 +40,8 @@ mod sharing;
 mod start;
 mod streams_groups;
 mod systemd;
+mod three_nodes;
+mod tiered;
 mod transactions;
 mod voters;
 mod waiting;

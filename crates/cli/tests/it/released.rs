@@ -44,23 +44,64 @@ fn matches(found: &Value, expected: &Value) -> bool {
     }
 }
 
-/// Starts a node on a fixture, and makes the requests of its `expected.json` in order.
-fn opens_whole(name: &str) {
+fn unpack(name: &str) -> tempfile::TempDir {
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().to_str().unwrap();
     let archive = format!(
         "{}/../../tests/released/data/{name}.tar.gz",
         env!("CARGO_MANIFEST_DIR")
     );
-    let tar = Command::new("tar").args(["-xzf", &archive, "-C", path]).status();
+    let tar = Command::new("tar")
+        .args(["-xzf", &archive, "-C"])
+        .arg(directory.path())
+        .status();
     assert!(tar.unwrap().success());
+    directory
+}
+
+#[test]
+fn a_cluster_is_restored_from_a_bucket_of_format_2() {
+    let directory = unpack("format-2-killed");
+    let bucket = format!("{}/bucket", directory.path().display());
+    let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let dev = Dev::start_with(&[
+        "--tiered-storage",
+        &bucket,
+        "--override",
+        authorizer,
+        "--override",
+        "super.users=User:ANONYMOUS",
+    ]);
+    let plan = dev
+        .run(&words(&format!(
+            "cluster restore --bucket file://{bucket} -o json"
+        )))
+        .ok();
+    let plan: Value = serde_json::from_str(&plan).unwrap();
+    for part in ["groups", "schema_records", "scram_credentials", "quotas", "acls"] {
+        assert!(plan[part].as_u64() > Some(0), "{part}: {plan}");
+    }
+    let read = dev.run(&words("consume tiered --from-beginning -n 2 --committed"));
+    assert_eq!(read.ok(), format!("{:0200}\n{:0200}\n", 0, 2));
+}
+
+/// Starts a node on a fixture, and makes the requests of its `expected.json` in order.
+fn opens_whole(name: &str) {
+    let directory = unpack(name);
+    let path = directory.path().to_str().unwrap();
     let port = free_port();
     let [plain, sasl, registry] = [0, 1, 2].map(|step| format!("127.0.0.1:{}", port + step));
     let listeners = format!(
         "listeners=PLAINTEXT://{plain},SASL_PLAINTEXT://{sasl},CONTROLLER://127.0.0.1:0\n\
          schema.registry.listener=http://{registry}"
     );
-    let _node = Server::start(&directory, &[SETTINGS, &listeners]);
+    let bucket =
+        format!("remote.log.storage.system.enable=true\nremote.log.storage.url=file://{path}/bucket");
+    let bucket = if name.starts_with("format-2") {
+        &*bucket
+    } else {
+        ""
+    };
+    let _node = Server::start(&directory, &[SETTINGS, &listeners, bucket]);
     let expected = std::fs::read_to_string(directory.path().join("expected.json")).unwrap();
     let checks: Vec<(String, Value)> = serde_json::from_str(&expected).unwrap();
     for (request, expected) in checks {
@@ -96,4 +137,6 @@ fixtures! {
     format_0_of_6e90ad78_opens_whole_after_a_kill: "6e90ad78-format-0-killed",
     format_1_of_6e90ad78_opens_whole_after_a_clean_shutdown: "6e90ad78-format-1-stopped",
     format_1_of_6e90ad78_opens_whole_after_a_kill: "6e90ad78-format-1-killed",
+    format_2_opens_whole_after_a_clean_shutdown: "format-2-stopped",
+    format_2_opens_whole_after_a_kill: "format-2-killed",
 }

@@ -269,7 +269,7 @@ fn an_upgrade_waits_to_be_finalised_and_says_what_can_be_undone() {
     nodes.serves(1);
     let status = nodes.ask_until(1, "upgrade status", is_done);
     assert!(
-        status.contains("gracchus.format 1, metadata.version 33"),
+        status.contains("gracchus.format 2, metadata.version 33"),
         "{status}"
     );
     assert!(status.ends_with("nothing to finalize\n"), "{status}");

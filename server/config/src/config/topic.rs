@@ -67,12 +67,24 @@ impl TopicConfig {
     }
 }
 
+/// The default local retention of a compacted topic, which is compacted only in the bucket.
+const COMPACTED_LOCAL_MS: u64 = 3_600_000;
+
 fn tier_config(reader: &Reader<'_, '_>, log: &LogConfig, tier: &Tier) -> TierConfig {
     let resolved = |name: &str, inherits: i64, inherited: Option<u64>| match reader.number::<i64>(name) {
         number if number == inherits => inherited,
         number => u64::try_from(number).ok(),
     };
-    let mut local_ms = resolved("local.retention.ms", -2, log.retention_ms.map(i64::unsigned_abs));
+    let mut total_ms = log.retention_ms.map(i64::unsigned_abs);
+    if log.cleanup.compact {
+        total_ms = Some(
+            total_ms
+                .filter(|_| log.cleanup.delete)
+                .unwrap_or(u64::MAX)
+                .min(COMPACTED_LOCAL_MS),
+        );
+    }
+    let mut local_ms = resolved("local.retention.ms", -2, total_ms);
     if log.cleanup.compact && log.max_compaction_lag_ms < i64::MAX {
         // Local segments are never compacted.
         local_ms = Some(

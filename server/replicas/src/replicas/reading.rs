@@ -120,11 +120,21 @@ impl HostedPartition {
 
     /// Reads to the end of the log, for who rebuilds a state from it. May wait for the disk.
     pub fn read_log(&self, from: Offset, max_bytes: usize) -> Result<Fetched, FetchRefused> {
+        self.read_isolated(from, max_bytes, Isolation::LogEnd)
+    }
+
+    /// The same with any isolation.
+    pub fn read_isolated(
+        &self,
+        from: Offset,
+        max_bytes: usize,
+        isolation: Isolation,
+    ) -> Result<Fetched, FetchRefused> {
         let fetch = Fetch {
             offset: from,
             max_bytes,
             first_batch: FirstBatch::Whole,
-            isolation: Isolation::LogEnd,
+            isolation,
             source: Source::Leader,
             current_leader_epoch: None,
             last_fetched_epoch: None,

@@ -118,6 +118,7 @@ pub(crate) struct Tiered {
     pub(crate) fault_one_in: u64,
     pub(crate) has_outages: bool,
     local_segments: u64,
+    upload_interval_ms: i64,
 }
 
 impl Tiered {
@@ -147,6 +148,7 @@ impl Tiered {
             fault_one_in: one_of(random, [6, 20, 200]),
             has_outages: random.one_in(2),
             local_segments: one_of(random, [0, 0, 2]),
+            upload_interval_ms: one_of(random, [1, 120_000]),
         })
     }
 }
@@ -213,7 +215,7 @@ impl Config {
             Some(TierConfig {
                 generation: image.tier(&tp.topic)?.generation,
                 local_retention_bytes: Some(tiered.local_segments * u64::from(self.segment_bytes)),
-                upload_interval_ms: 120_000,
+                upload_interval_ms: tiered.upload_interval_ms,
                 ..TierConfig::default()
             })
         });

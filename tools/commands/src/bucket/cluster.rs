@@ -16,7 +16,7 @@ use gracchus_terminal::exit::LEFT_TO_SEE_TO;
 use gracchus_terminal::failure::Exit;
 use gracchus_terminal::output;
 use metadata::Image;
-use metadata::image::ConfigKind;
+use metadata::image::{ConfigKind, Topic};
 use model::config::TierSource;
 use model::{TopicPartition, counted, is_internal};
 use security::credential::{Credential, ScramMechanism};
@@ -25,10 +25,10 @@ use tiering::backup::{self, Part, SCHEMAS_TOPIC, TierBackupOffset, TierBackupRec
 use tiering::{Bucket, catalog};
 use wire::records::{DecompressionLimit, entries};
 
-use super::remote_topic::{RemoteTopic, portable_configs};
+use super::create;
+use super::remote_topic::{RemoteTopic, check_same_bucket, portable_configs};
 use super::{BucketArgs, PlanArgs, progress};
 use crate::connect::ClusterArgs;
-use crate::topic::create;
 
 #[derive(Debug, Args)]
 pub struct RestoreClusterArgs {
@@ -58,6 +58,8 @@ struct PlannedTopic {
     /// `None` for a topic that starts empty.
     remote: Option<(RemoteTopic, TierSource)>,
     exists: bool,
+    /// Why it is not restored.
+    problem: Option<String>,
 }
 
 pub(super) async fn active_brokers(client: &Client) -> Result<usize, ClientError> {
@@ -86,6 +88,26 @@ async fn choose(bucket: &dyn Bucket, from: Option<&String>, own: &str) -> anyhow
         .context("the bucket has no backup of that cluster, or of any other than the one that is connected")
 }
 
+/// The request for a topic without its records.
+fn empty_topic(image: &Image, topic: &Topic, plan: &PlanArgs, brokers: usize) -> NewTopic {
+    let before = topic.partition(0).map_or(1, |it| it.replication_factor());
+    let mut configs = portable_configs(
+        image
+            .configs
+            .topic(&topic.name)
+            .iter()
+            .map(|(name, value)| (&**name, &**value)),
+    );
+    configs.retain(|(name, _)| name != "remote.storage.enable");
+    NewTopic {
+        name: topic.name.to_string(),
+        partitions: i32::try_from(topic.partitions.len()).ok(),
+        replication_factor: Some(plan.replication_factor(i16::try_from(before).unwrap_or(1), brokers)),
+        assignments: BTreeMap::new(),
+        configs,
+    }
+}
+
 impl Backup {
     async fn read(bucket: &dyn Bucket, cluster_id: String) -> anyhow::Result<Backup> {
         let metadata = Part::Metadata.read(bucket, &cluster_id).await?;
@@ -111,47 +133,88 @@ impl Backup {
         })
     }
 
-    /// The topics of the metadata, and those that were tiered after it was written.
+    /// The topics of the metadata, and those that were tiered after it was written. `own` is the id of the new cluster.
     async fn plan_topics(
         &mut self,
         bucket: &dyn Bucket,
         client: &Client,
-        plan: &PlanArgs,
+        (plan, own): (&PlanArgs, &str),
     ) -> anyhow::Result<()> {
-        let (brokers, image) = (active_brokers(client).await?, &self.image);
-        let existing: BTreeSet<String> = client
-            .refresh_all()
-            .await?
-            .topics()
-            .map(|it| it.name.to_string())
-            .collect();
+        let (brokers, image, metadata) = (
+            active_brokers(client).await?,
+            &self.image,
+            client.refresh_all().await?,
+        );
+        let existing: BTreeSet<&str> = metadata.topics().map(|it| &*it.name).collect();
         let mut planned = BTreeMap::new();
         for topic in image.topics.iter().filter(|it| !is_internal(&it.name)) {
-            let before = topic.partition(0).map_or(1, |it| it.replication_factor());
-            let mut configs = portable_configs(
-                image
-                    .configs
-                    .topic(&topic.name)
-                    .iter()
-                    .map(|(name, value)| (&**name, &**value)),
+            let request = empty_topic(image, topic, plan, brokers);
+            let tier = image.tier(&topic.name).filter(|_| &*topic.name != SCHEMAS_TOPIC);
+            let problem = tier.map(|it| {
+                format!(
+                    "its data at {} is deleted, or its descriptor is missing or corrupt",
+                    it.location
+                )
+            });
+            planned.insert(
+                request.name.clone(),
+                PlannedTopic {
+                    exists: existing.contains(&*request.name),
+                    request,
+                    remote: None,
+                    problem,
+                },
             );
-            configs.retain(|(name, _)| name != "remote.storage.enable");
-            let request = NewTopic {
-                name: topic.name.to_string(),
-                partitions: i32::try_from(topic.partitions.len()).ok(),
-                replication_factor: Some(
-                    plan.replication_factor(i16::try_from(before).unwrap_or(1), brokers),
-                ),
-                assignments: BTreeMap::new(),
-                configs,
-            };
-            planned.insert(request.name.clone(), (request, None));
         }
-        let mut remotes = RemoteTopic::all(bucket).await?;
-        // Of two with one name, the older one was deleted and not purged yet.
-        remotes.sort_by_key(|it| it.descriptor.metadata_offset);
+        for (name, mut remote, is_read_replica) in self.remote_topics(bucket).await? {
+            let (loaded, exists) = (remote.load(bucket).await, existing.contains(&*name));
+            let source = match is_read_replica {
+                true => TierSource::ReadReplica {
+                    location: remote.location.clone(),
+                },
+                false => remote.taken_over(),
+            };
+            let replicas = plan.replication_factor(remote.descriptor.replication_factor, brokers);
+            let request = remote.new_topic(&name, replicas, &source, &plan.config);
+            let owner = &*remote.descriptor.cluster_id;
+            let is_taken = ![&*self.cluster_id, own].contains(&owner)
+                && image
+                    .tier(&name)
+                    .is_some_and(|it| it.term < remote.descriptor.term);
+            let problem = match loaded {
+                Err(error) => Some(format!("{error:#}")),
+                Ok(()) if exists => None,
+                Ok(()) if is_taken && !is_read_replica => Some(format!(
+                    "cluster {owner} has restored it; `gracchus topic restore` takes it over"
+                )),
+                Ok(()) => remote
+                    .check_retention(&request, &source)
+                    .err()
+                    .map(|it| it.to_string()),
+            };
+            planned.insert(
+                name,
+                PlannedTopic {
+                    request,
+                    remote: Some((remote, source)),
+                    exists,
+                    problem,
+                },
+            );
+        }
+        self.topics = planned.into_values().collect();
+        Ok(())
+    }
+
+    /// The name and the data of each tiered topic, and whether it is a read replica. Of two with one name the later one counts.
+    async fn remote_topics(&self, bucket: &dyn Bucket) -> anyhow::Result<Vec<(String, RemoteTopic, bool)>> {
+        let (mut remotes, mut all) = (RemoteTopic::all(bucket).await?, Vec::new());
+        remotes.retain(|remote| self.image.purges().all(|it| *it.location != *remote.location));
+        // A restore that was interrupted has claimed its location with offset -1.
+        remotes.sort_by_key(|it| it.descriptor.metadata_offset.cast_unsigned());
         for remote in remotes {
-            let named = image
+            let named = self
+                .image
                 .tiers()
                 .filter(|(_, tier)| *tier.location == *remote.location);
             let mut uses: Vec<(String, bool)> = named
@@ -163,34 +226,13 @@ impl Backup {
                 uses.push((remote.name().to_owned(), false));
             }
             // The schemas come from their own backup, which is newer than their last closed segment.
-            for (name, is_read_replica) in uses.into_iter().filter(|(name, _)| name != SCHEMAS_TOPIC) {
-                let mut remote = remote.clone();
-                remote.load(bucket).await?;
-                let source = match is_read_replica {
-                    true => TierSource::ReadReplica {
-                        location: remote.location.clone(),
-                    },
-                    false => remote.taken_over(),
-                };
-                let request = remote.new_topic(
-                    &name,
-                    plan.replication_factor(remote.descriptor.replication_factor, brokers),
-                    &source,
-                    &plan.config,
-                );
-                if !existing.contains(&name) {
-                    remote.check_retention(&request, &source)?;
-                }
-                planned.insert(name, (request, Some((remote, source))));
-            }
+            uses.retain(|(name, _)| name != SCHEMAS_TOPIC);
+            all.extend(
+                uses.into_iter()
+                    .map(|(name, is_read_replica)| (name, remote.clone(), is_read_replica)),
+            );
         }
-        let topic = |(request, remote): (NewTopic, _)| PlannedTopic {
-            exists: existing.contains(&request.name),
-            request,
-            remote,
-        };
-        self.topics = planned.into_values().map(topic).collect();
-        Ok(())
+        Ok(all)
     }
 
     fn plan(&self) -> (String, Value) {
@@ -201,7 +243,9 @@ impl Backup {
                 .map_or_else(|| json!({}), |(remote, _)| remote.row());
             (row["topic"], row["partitions"]) = (json!(topic.request.name), json!(topic.request.partitions));
             row["replication_factor"] = json!(topic.request.replication_factor);
+            row["problem"] = json!(topic.problem);
             row["action"] = json!(match &topic.remote {
+                _ if topic.problem.is_some() => "cannot restore",
                 _ if topic.exists => "exists: keep",
                 Some((_, TierSource::Restore { .. })) => "restore",
                 Some((_, TierSource::ReadReplica { .. })) => "read replica",
@@ -303,21 +347,20 @@ impl Restore<'_> {
         Ok(())
     }
 
-    /// Returns the end offset of each restored partition.
+    /// Returns where the restored records of each partition end.
     async fn topics(&mut self, bucket: &dyn Bucket) -> BTreeMap<TopicPartition, i64> {
         let (all, mut created, mut ends) = (&self.backup.topics, Vec::new(), BTreeMap::new());
         for (topic, number) in all.iter().zip(1..) {
             let result = match &topic.remote {
+                _ if let Some(problem) = &topic.problem => Err(anyhow::anyhow!("{problem}")),
                 _ if topic.exists => Ok(()),
                 Some((remote, source)) => {
                     match create(self.client, &topic.request, CreateMode::ValidateOnly).await {
                         Ok(()) => remote.restore(bucket, self.client, &topic.request, source).await,
-                        Err(error) => Err(error.into()),
+                        refused => refused,
                     }
                 }
-                None => create(self.client, &topic.request, CreateMode::Create)
-                    .await
-                    .map_err(Into::into),
+                None => create(self.client, &topic.request, CreateMode::Create).await,
             };
             if result.is_ok() {
                 progress(&format!("[{number}/{}] topic {}", all.len(), topic.request.name));
@@ -329,6 +372,7 @@ impl Restore<'_> {
             request,
             remote,
             exists,
+            ..
         } in created
         {
             let served = match remote {
@@ -338,14 +382,20 @@ impl Restore<'_> {
                     ))
                 }
                 Some((remote, _)) => remote.wait_until_served(self.client, &request.name).await,
-                None => Ok((0..request.partitions.unwrap_or(0))
-                    .map(|it| (TopicPartition::new(request.name.as_str(), it), 0))
-                    .collect()),
+                None => Ok(()),
             };
-            self.note(
-                &format!("topic {}", request.name),
-                served.map(|mut served| ends.append(&mut served)),
+            let restored: Vec<i64> = match remote {
+                _ if served.is_err() => Vec::new(),
+                Some((remote, TierSource::Restore { .. })) if *exists => remote.inherited_ends().collect(),
+                Some((remote, _)) => remote.restored_ends().collect(),
+                None => (0..request.partitions.unwrap_or(0)).map(|_| 0).collect(),
+            };
+            ends.extend(
+                (0..)
+                    .map(|it| TopicPartition::new(request.name.as_str(), it))
+                    .zip(restored),
             );
+            self.note(&format!("topic {}", request.name), served);
         }
         ends
     }
@@ -536,11 +586,12 @@ pub(crate) async fn run(args: RestoreClusterArgs) -> anyhow::Result<()> {
     let (bucket, url) = args.bucket.open()?;
     let client = &args.cluster.connect.client().await?;
     let own = client.refresh_all().await?.cluster_id.clone().unwrap_or_default();
+    check_same_bucket(client, &url).await?;
     let from = choose(&*bucket, args.from.as_ref(), &own)
         .await
         .context(url.to_string())?;
     let mut backup = Backup::read(&*bucket, from).await.context(url.to_string())?;
-    backup.plan_topics(&*bucket, client, &args.plan).await?;
+    backup.plan_topics(&*bucket, client, (&args.plan, &own)).await?;
     let (page, mut plan) = backup.plan();
     plan["dry_run"] = json!(args.plan.dry_run);
     if !args.plan.confirm(args.cluster.output, &page, &plan)? {

@@ -13,6 +13,7 @@ use std::time::Instant;
 use ::bucket::{BucketConfig, KEYS};
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
+use client::{Client, CreateMode, NewTopic};
 use gracchus_terminal::failure::Usage;
 use gracchus_terminal::output::{self, Format};
 use serde_json::json;
@@ -34,7 +35,16 @@ pub enum BucketCommand {
     /// Writes a few small objects under checks/ and deletes them. Exits with 0 if the store can be used.
     Check(CommandArgs),
     /// List the topics in the bucket, which can be restored
-    List(CommandArgs),
+    List(ListArgs),
+}
+
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// Also count the objects that no manifest names: uploads in progress, and leftovers that the leaders will delete
+    #[arg(long)]
+    orphans: bool,
+    #[command(flatten)]
+    command: CommandArgs,
 }
 
 #[derive(Debug, Args)]
@@ -123,16 +133,25 @@ async fn check(args: &CommandArgs) -> anyhow::Result<()> {
     )
 }
 
-async fn list(args: &CommandArgs) -> anyhow::Result<()> {
-    let (bucket, url) = args.bucket.open()?;
-    let mut topics = RemoteTopic::all(&*bucket).await.context(url.to_string())?;
-    for topic in &mut topics {
+async fn list(
+    ListArgs {
+        orphans,
+        command: args,
+    }: &ListArgs,
+) -> anyhow::Result<()> {
+    let ((bucket, url), mut rows) = (args.bucket.open()?, Vec::new());
+    for mut topic in RemoteTopic::all(&*bucket).await.context(url.to_string())? {
         topic.load(&*bucket).await?;
+        let mut row = topic.row();
+        if *orphans {
+            row["orphans"] = json!(topic.count_orphans(&*bucket).await?);
+        }
+        rows.push(row);
     }
-    if topics.is_empty() && args.output == Format::Table {
+    if rows.is_empty() && args.output == Format::Table {
         return output::line(&format!("no topics in {url}"));
     }
-    let columns = [
+    let mut columns = vec![
         "topic",
         "partitions",
         "offsets",
@@ -141,11 +160,8 @@ async fn list(args: &CommandArgs) -> anyhow::Result<()> {
         "cluster",
         "location",
     ];
-    output::listed(
-        args.output,
-        &columns,
-        topics.iter().map(RemoteTopic::row).collect(),
-    )
+    columns.extend(orphans.then_some("orphans"));
+    output::listed(args.output, &columns, rows)
 }
 
 /// Flags that the restores share.
@@ -181,6 +197,13 @@ impl PlanArgs {
         self.replication_factor
             .unwrap_or(before.min(i16::try_from(brokers).unwrap_or(i16::MAX)).max(1))
     }
+}
+
+async fn create(client: &Client, topic: &NewTopic, mode: CreateMode) -> anyhow::Result<()> {
+    for (name, outcome) in client.create_topics(std::slice::from_ref(topic), mode).await? {
+        outcome.with_context(|| format!("cannot create topic {name}"))?;
+    }
+    Ok(())
 }
 
 /// Reports progress on standard error, which keeps JSON output clean.

@@ -5,15 +5,16 @@ use std::ops::Range;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
-use client::{Client, CreateMode, IsolationLevel, NewTopic, OffsetSpec};
+use bucket::BucketConfig;
+use client::{Client, ConfigDetail, ConfigResource, CreateMode, IsolationLevel, NewTopic, OffsetSpec};
 use futures_util::{StreamExt, TryStreamExt, stream};
 use model::TopicPartition;
 use model::config::TierSource;
 use serde_json::{Value, json};
 use tiering::catalog::{self, TierTopic};
-use tiering::{Bucket, PartitionDir, TierError, Version, Writer, load_manifest};
+use tiering::{Bucket, Manifest, PartitionDir, TierError, Version, Writer, load_manifest, unreferenced};
 
-use crate::topic::create;
+use super::create;
 
 /// How many requests are sent to the bucket at a time.
 const AT_ONCE: usize = 16;
@@ -26,6 +27,8 @@ const READY_TIMEOUT: Duration = Duration::from_secs(120);
 #[derive(Clone, Debug, Default)]
 pub(super) struct RemotePartition {
     pub(super) offsets: Range<i64>,
+    /// The end of what earlier owners have uploaded.
+    inherited_end: i64,
     bytes: u64,
     newest_ms: Option<i64>,
     writer: Writer,
@@ -79,6 +82,7 @@ impl RemoteTopic {
             Ok::<_, TierError>(
                 found.map_or_else(RemotePartition::default, |(manifest, _)| RemotePartition {
                     offsets: manifest.offsets().start.0..manifest.offsets().end.0,
+                    inherited_end: inherited_end(&manifest, self.descriptor.term),
                     bytes: manifest.bytes(),
                     newest_ms: manifest.segments().last().map(tiering::RemoteSegment::date),
                     writer: manifest.writer(),
@@ -98,6 +102,18 @@ impl RemoteTopic {
         };
         self.partitions = all.await.with_context(|| format!("topic {}", self.name()))?;
         Ok(())
+    }
+
+    /// Lists before it reads a manifest, so that an upload that completes meanwhile does not count.
+    pub(super) async fn count_orphans(&self, bucket: &dyn Bucket) -> Result<usize, TierError> {
+        let mut count = 0;
+        for partition in (0..).take(self.partitions.len()) {
+            let dir = PartitionDir::new(&self.location, partition);
+            let listed = bucket.list_objects(dir.as_str()).await?;
+            let (manifest, _) = load_manifest(bucket, &dir, None).await?.unwrap_or_default();
+            count += unreferenced(&manifest, listed).len();
+        }
+        Ok(count)
     }
 
     pub(super) fn row(&self) -> Value {
@@ -171,7 +187,7 @@ impl RemoteTopic {
         if let Some((retention_ms, newest_ms)) = retention_ms.zip(newest_ms) {
             anyhow::ensure!(
                 crate::clock::now_ms().saturating_sub(newest_ms) <= retention_ms,
-                "nothing was restored: all records of topic {} are older than its retention.ms={retention_ms}, and would be \
+                "all records of topic {} are older than its retention.ms={retention_ms}, and would be \
                  deleted at once; add --config retention.ms=-1, or a longer time",
                 self.name()
             );
@@ -193,15 +209,11 @@ impl RemoteTopic {
             claimed
                 .with_context(|| format!("cannot take over topic {}; run the command again", self.name()))?;
         }
-        Ok(create(client, topic, CreateMode::Create).await?)
+        create(client, topic, CreateMode::Create).await
     }
 
-    /// Waits until every partition is served with all that the plan showed, and returns the end offsets.
-    pub(super) async fn wait_until_served(
-        &self,
-        client: &Client,
-        name: &str,
-    ) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
+    /// Waits until every partition is served with all that the plan showed.
+    pub(super) async fn wait_until_served(&self, client: &Client, name: &str) -> anyhow::Result<()> {
         let planned: BTreeMap<_, _> = (0..)
             .map(|index| TopicPartition::new(name, index))
             .zip(&self.partitions)
@@ -242,7 +254,17 @@ impl RemoteTopic {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         }
-        Ok(ends)
+        Ok(())
+    }
+
+    /// Where the restored records end. Producers may have written behind them since.
+    pub(super) fn restored_ends(&self) -> impl Iterator<Item = i64> {
+        self.partitions.iter().map(|it| it.offsets.end)
+    }
+
+    /// The same for a topic that an earlier run has restored, and that may have uploaded since.
+    pub(super) fn inherited_ends(&self) -> impl Iterator<Item = i64> {
+        self.partitions.iter().map(|it| it.inherited_end)
     }
 }
 
@@ -253,4 +275,35 @@ pub(super) fn portable_configs<'a>(
     let kept = stored.filter(|(name, _)| !name.ends_with(".throttled.replicas"));
     kept.map(|(name, value)| (name.to_owned(), value.to_owned()))
         .collect()
+}
+
+fn inherited_end(manifest: &Manifest, term: i32) -> i64 {
+    let last = manifest.segments().iter().rfind(|it| it.writer().term < term);
+    last.map_or(manifest.offsets().start, |it| it.offsets().end).0
+}
+
+/// Fails unless the brokers use this bucket. With another one they would start the restored partitions empty.
+pub(super) async fn check_same_bucket(client: &Client, url: &BucketConfig) -> anyhow::Result<()> {
+    let brokers = client.describe_cluster().await?.nodes;
+    for broker in brokers.iter().filter(|it| !it.is_fenced).map(|it| it.broker.id) {
+        let described = client
+            .describe_configs(&[ConfigResource::Broker(broker)], ConfigDetail::Values)
+            .await?;
+        let entries = described
+            .into_iter()
+            .map(|(_, entries)| entries)
+            .collect::<Result<Vec<_>, _>>()?;
+        let entry = entries
+            .into_iter()
+            .flatten()
+            .find(|it| it.name == "remote.log.storage.url");
+        let used = entry
+            .and_then(|it| it.value)
+            .unwrap_or_else(|| "no bucket".to_owned());
+        anyhow::ensure!(
+            used.trim().trim_end_matches('/') == url.to_string().trim_end_matches('/'),
+            "nothing was restored: broker {broker} uses {used}; start the brokers with remote.log.storage.url={url}"
+        );
+    }
+    Ok(())
 }

@@ -8,10 +8,10 @@ use model::config::TierSource;
 use model::counted;
 use serde_json::json;
 
-use super::remote_topic::RemoteTopic;
+use super::create;
+use super::remote_topic::{RemoteTopic, check_same_bucket};
 use super::{BucketArgs, PlanArgs};
 use crate::connect::ClusterArgs;
-use crate::topic::create;
 
 #[derive(Debug, Args)]
 pub struct RestoreTopicArgs {
@@ -66,6 +66,7 @@ pub(crate) async fn run(args: RestoreTopicArgs) -> anyhow::Result<()> {
     let mut remote = choose(&args, RemoteTopic::all(&*bucket).await.context(url.to_string())?)?;
     remote.load(&*bucket).await?;
     let client = args.cluster.connect.client().await?;
+    check_same_bucket(&client, &url).await?;
     let brokers = super::cluster::active_brokers(&client).await?;
     let replicas = args
         .plan

@@ -237,7 +237,7 @@ pub async fn round(client: &Client, cursors: &mut [Cursor], max_bytes: i32) -> R
     let mut has_advanced = false;
     for cursor in cursors {
         let before = cursor.offset;
-        let mut read = Vec::new();
+        let (mut read, mut is_remote) = (Vec::new(), false);
         cursor.trouble = None;
         for broker in cursor.replicas.clone() {
             let answer = answers
@@ -258,6 +258,9 @@ pub async fn round(client: &Client, cursors: &mut [Cursor], max_bytes: i32) -> R
                         let start = start_on(client, broker, &cursor.partition).await;
                         cursor.offset = cursor.offset.max(start.unwrap_or(0));
                     }
+                    // Of a tiered partition, a follower refuses what it has only in the bucket.
+                    is_remote |= error.code == ErrorCode::NotLeaderOrFollower
+                        && start_on(client, broker, &cursor.partition).await.is_some();
                 }
                 Some(Err(error)) => cursor.trouble = Some(format!("broker {broker}: {error}")),
                 Some(Ok(None)) | None => {
@@ -267,6 +270,15 @@ pub async fn round(client: &Client, cursors: &mut [Cursor], max_bytes: i32) -> R
         }
         if read.len() == cursor.replicas.len() {
             cursor.advance(&read);
+        } else if is_remote {
+            cursor.advance(&read);
+            let local = offsets(
+                client,
+                std::slice::from_ref(&cursor.partition),
+                OffsetSpec::EarliestLocal,
+            )
+            .await?;
+            cursor.offset = cursor.offset.max(offset(&local, &cursor.partition).unwrap_or(0));
         }
         has_advanced |= cursor.offset > before;
     }

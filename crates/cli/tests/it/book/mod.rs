@@ -39,6 +39,7 @@ followed! {
     growing_a_cluster_can_be_followed: "docs/operations/growing-a-cluster.md",
     input_files_can_be_followed: "docs/operations/input-files.md",
     kafka_scripts_can_be_followed: "docs/operations/kafka-scripts.md",
+    tiered_storage_can_be_followed: "docs/operations/tiered-storage.md",
     lost_majority_can_be_followed: "docs/operations/lost-majority.md",
     metrics_can_be_followed: "docs/operations/metrics.md",
     mirroring_can_be_followed: "docs/migration/mirroring.md",

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::dispatch::Proof;
 use broker_config::{ListenerUse, PER_IP_LIMITS, check_dynamic_key, check_per_ip_limits, replaces};
 use broker_runtime::log_levels::{self, LevelError};
 use controller::{AlterConfigs, Amendment, ConfigChange, ConfigOperation, Mode, alter_configs};
@@ -193,13 +194,15 @@ fn part_of_node(
         *named.entry((change.kind, &change.name)).or_default() += 1;
     }
     let of_client = context.listener().used_by == ListenerUse::Broker;
+    let is_of_node =
+        !of_client && (context.connection.proof == Proof::ThisNode || !context.connection.is_passed_on());
     let rights = node.rights(context);
     let mut compiled = 0;
     let mut part = |change: &AlterConfigs| {
         let operation = match (change.kind, &change.change) {
             // What a controller logs is for nodes to say, as in Apache Kafka.
             (BROKER_LOGGER, ConfigChange::Amend(_)) if !of_client => Operation::ClusterAction,
-            (ConfigKind::TIER | ConfigKind::PURGE, _) if of_client || context.connection.is_passed_on() => {
+            (ConfigKind::TIER | ConfigKind::PURGE, _) if !is_of_node => {
                 return Err(wrong(format!("Unknown resource type {}", change.kind.0)));
             }
             (ConfigKind::TIER | ConfigKind::PURGE, _) => Operation::ClusterAction,

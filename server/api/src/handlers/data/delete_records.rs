@@ -142,7 +142,22 @@ fn delete_committed(
     let keeps = Keeps::Bytes(all.len() * size_of::<Asked>());
     Reply::after(ends, keeps, move |ends| {
         drop(waits);
-        Reply::Now(answer(names, all, ends))
+        let tiered = all
+            .iter()
+            .filter_map(|it| it.partition.clone())
+            .filter(|it| it.config().tier.is_some());
+        let tiered: Vec<_> = tiered.collect();
+        if tiered.is_empty() {
+            return Reply::Now(answer(names, all, ends));
+        }
+        // Their starts have moved only now. If this fails, the manifest still has them.
+        Reply::Blocking(Box::new(move || {
+            let mut noted = NotedStarts::default();
+            for partition in tiered {
+                partition.note_log_start(&mut noted);
+            }
+            Reply::Now(answer(names, all, ends))
+        }))
     })
 }
 

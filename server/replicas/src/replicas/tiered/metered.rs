@@ -87,6 +87,11 @@ impl Metered {
         self.fetch.lock().set_rate(fetch);
     }
 
+    /// Waits until a consumer's load is within the fetch quota. No other read counts.
+    pub(super) async fn admit_fetch(&self, bytes: usize) {
+        Quota::take(&self.fetch, bytes as u64).await;
+    }
+
     /// How long uploads and downloads have waited for their quotas.
     pub(super) fn throttled(&self) -> [Duration; 2] {
         [&self.copy, &self.fetch].map(|quota| quota.lock().throttled)
@@ -111,20 +116,17 @@ impl Metered {
 impl Bucket for Metered {
     fn call(&self, request: Request) -> Pending<'_> {
         type Counters = fn(&mut RemoteTraffic) -> &mut [u64; 3];
-        // The manifest is not throttled: elections and DeleteRecords wait for it.
-        let (key, quota, bytes, counters): (_, _, _, Counters) = match &request {
-            Request::Put(key, body) => (Some(key), Some(&self.copy), body.len() as u64, |it| {
-                &mut it.copies
-            }),
-            Request::Swap(key, body, _) => (Some(key), None, body.len() as u64, |it| &mut it.copies),
-            Request::Get(key, Some(range)) => (Some(key), Some(&self.fetch), range.end - range.start, |it| {
-                &mut it.fetches
-            }),
-            Request::Get(key, None) | Request::ListObjects(key) | Request::ListDirs(key) => {
-                (Some(key), None, 0, |it| &mut it.fetches)
+        let (key, bytes, counters): (_, _, Counters) = match &request {
+            Request::Put(key, body) | Request::Swap(key, body, _) => {
+                (Some(key), body.len() as u64, |it| &mut it.copies)
             }
-            Request::Delete(keys) => (keys.first(), None, 0, |it| &mut it.deletes),
+            Request::Get(key, _) | Request::ListObjects(key) | Request::ListDirs(key) => {
+                (Some(key), 0, |it| &mut it.fetches)
+            }
+            Request::Delete(keys) => (keys.first(), 0, |it| &mut it.deletes),
         };
+        // The manifest is not throttled: elections and DeleteRecords wait for it.
+        let quota = matches!(request, Request::Put(..)).then_some(&self.copy);
         let location = key
             .and_then(|key| key.split('/').nth(1))
             .unwrap_or_default()

@@ -2,7 +2,7 @@
 //! `RemoteLogManager`. The rules are in `core/tiering`.
 //!
 //! Nothing here exists before the cluster has a tiered topic and this broker has found the cluster's marker in the bucket. One
-//! thread runs the sockets and schedules the tasks. Two pools block on the work itself, because it also reads disks.
+//! thread runs the sockets and schedules the tasks. Three pools block on the work itself, because it also reads disks.
 
 mod metered;
 mod pool;
@@ -53,6 +53,7 @@ pub(super) struct Tiering {
 /// Tiered storage in use.
 pub(super) struct Tiered {
     bucket: Metered,
+    cluster_id: Arc<str>,
     runtime: Handle,
     limits: Mutex<Limits>,
     /// Its times are by the steady clock.
@@ -62,8 +63,10 @@ pub(super) struct Tiered {
     read_errors: Mutex<BTreeMap<String, reading::ReadFailure>>,
     /// Uploads and compactions, which take long.
     copiers: Pool,
-    /// What a client waits for: reads, lookups and the manifest.
+    /// Reads and lookups of consumers.
     readers: Pool,
+    /// Reads and writes of manifests, which must not wait for a quota.
+    manifests: Pool,
     /// One compaction runs at a time, because each takes `log.cleaner.dedupe.buffer.size`.
     compactions: Arc<tokio::sync::Semaphore>,
     has_news: Notify,
@@ -113,7 +116,7 @@ impl Replicas {
     /// deleted because the bucket has them.
     pub fn start_tiering(
         self: &Arc<Self>,
-        bucket: Arc<dyn Bucket>,
+        (bucket, cluster_id): (Arc<dyn Bucket>, &str),
         config: &NodeConfig,
         halt: &Arc<Halt>,
     ) -> std::io::Result<()> {
@@ -124,6 +127,7 @@ impl Replicas {
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let tiered = Arc::new(Tiered {
             bucket: Metered::new(bucket),
+            cluster_id: cluster_id.into(),
             runtime: runtime.handle().clone(),
             limits: Mutex::default(),
             cache: Mutex::new(Cache::new(config.remote.cache_bytes)),
@@ -131,6 +135,7 @@ impl Replicas {
             read_errors: Mutex::default(),
             copiers: Pool::new("remote-copier", halt),
             readers: Pool::new("remote-reader", halt),
+            manifests: Pool::new("remote-manifest", halt),
             compactions: Arc::new(tokio::sync::Semaphore::new(1)),
             has_news: Notify::new(),
             lacks_room: Notify::new(),
@@ -145,6 +150,7 @@ impl Replicas {
             // Before the runtime goes: their futures have its timers.
             own.copiers.stop();
             own.readers.stop();
+            own.manifests.stop();
             runtime.shutdown_background();
         })?);
         self.tiering.running.get_or_init(|| tiered);
@@ -171,6 +177,7 @@ impl Tiered {
         } = now.remote;
         self.copiers.resize(copier_threads);
         self.readers.resize(reader_threads);
+        self.manifests.resize(copier_threads);
         self.bucket.set_quotas(
             now.remote.copy_bytes_per_second,
             now.remote.fetch_bytes_per_second,

@@ -45,7 +45,10 @@ impl Tiered {
 
     fn load(self: &Arc<Self>, load: Load) {
         let dir = load.dir().clone();
-        let Some(loaded) = self.block_on(load.run(&self.bucket)) else {
+        let Some(loaded) = self.block_on(async {
+            self.bucket.admit_fetch(load.bytes()).await;
+            load.run(&self.bucket).await
+        }) else {
             return;
         };
         self.note_read(dir.as_str(), loaded.error());
@@ -147,6 +150,10 @@ impl HostedPartition {
     pub async fn find_in_tier(self: Arc<Self>, lookup: TierLookup) -> Result<FoundOffset, ErrorCode> {
         while self.led_in() == Some(lookup.leader_epoch) && self.config().tier.is_some() {
             if let Some((tiered, view)) = self.view_in(lookup.leader_epoch) {
+                // Without queueing behind reads that wait for the bucket.
+                if tiering::is_local(&view, &lookup) {
+                    return lookup.local.ok_or(ErrorCode::OffsetNotAvailable);
+                }
                 let (own, lookup, (mut sender, receiver)) =
                     (tiered.clone(), lookup.clone(), oneshot::channel());
                 tiered.readers.submit(move || {

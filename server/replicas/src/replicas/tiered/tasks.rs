@@ -77,14 +77,15 @@ impl Tiered {
     fn new_task(&self, partition: &HostedPartition) -> Option<Led> {
         let (tier, leader_epoch) = (partition.config().tier.clone()?, partition.led_in()?);
         let (generation, index) = (tier.generation, partition.topic_partition().partition);
+        let task = Task::new(
+            tier,
+            index,
+            leader_epoch,
+            *self.limits.lock(),
+            getrandom::u64().ok()?,
+        );
         Some(Led {
-            task: Box::new(Task::new(
-                tier,
-                index,
-                leader_epoch,
-                *self.limits.lock(),
-                getrandom::u64().ok()?,
-            )),
+            task: Box::new(task.in_bucket_of(self.cluster_id.clone())),
             generation,
             compaction: None,
         })
@@ -100,12 +101,9 @@ impl Tiered {
         let planned = led.as_mut().and_then(|led| self.plan(partition, tier, led));
         match (led, planned) {
             (Some(led), Some((_, Some(step)))) => {
-                let is_long = matches!(
-                    step,
-                    Step::Upload(_) | Step::Compact | Step::Sweep | Step::DeleteGarbage
-                );
+                let is_long = step.is_long();
                 let (own, partition) = (self.clone(), partition.clone());
-                let pool = if is_long { &self.copiers } else { &self.readers };
+                let pool = if is_long { &self.copiers } else { &self.manifests };
                 pool.submit(move || own.run(&partition, led, is_long));
             }
             (led, planned) => {
@@ -144,7 +142,7 @@ impl Tiered {
     fn run(self: &Arc<Self>, partition: &Arc<HostedPartition>, mut led: Led, may_take_long: bool) {
         let Some(tier) = partition.tier.get() else { return };
         let planned = self.plan(partition, tier, &mut led);
-        let fits = |step: &Step| may_take_long || !matches!(step, Step::Upload(_) | Step::Compact);
+        let fits = |step: &Step| may_take_long || !step.is_long();
         if let Some((leader, step)) = planned.and_then(|(leader, step)| Some((leader, step.filter(fits)?))) {
             let result = self.block_on(async {
                 tokio::select! {
@@ -158,9 +156,11 @@ impl Tiered {
             tier.state.lock().view = led.task.view().map(|view| (led.generation, view.clone()));
             // A failure that a change of leader explains is no news.
             if partition.leads_tier(&leader) {
-                tier.note_error(partition.topic_partition(), led.task.error());
-                if let Ok(done) = result {
-                    partition.finish_step(done, &leader, &led);
+                tier.note_error(partition.topic_partition(), led.task.lasting_error());
+                match result {
+                    Ok(done) => partition.finish_step(done, &leader, &led),
+                    Err(TierError::Damaged { offset, .. }) => partition.suspect_offset(offset),
+                    Err(_) => {}
                 }
             }
         }
@@ -170,7 +170,7 @@ impl Tiered {
 
 impl PartitionTier {
     fn note_error(&self, name: &TopicPartition, error: Option<&TierError>) {
-        let error = error.filter(|error| !error.is_race()).map(ToString::to_string);
+        let error = error.map(ToString::to_string);
         let before = std::mem::replace(&mut self.state.lock().error, error.clone());
         match (error, before) {
             (Some(error), before) if before.as_ref() != Some(&error) => {

@@ -281,9 +281,11 @@ impl Node {
             Err(TierError::Deleted(_)) => return Ok(()),
             Err(error) if error.is_transient() => return Ok(()),
             // The witness looks at missing objects. A deposed leader that does not know it may miss one too.
-            Err(TierError::Bucket(_) | TierError::Corrupt { .. }) => Moment::RemoteObjectGone,
+            Err(TierError::Bucket(_) | TierError::Corrupt { .. }) => return Ok(()),
             // The step's files were moved to the other log directory.
-            Err(TierError::Log(_)) if self.config.works.dir_moves => return Ok(()),
+            Err(TierError::Log(_) | TierError::Damaged { .. }) if self.config.works.dir_moves => {
+                return Ok(());
+            }
             Err(error) => return Err(halt(error)),
         };
         self.orders.push(Order::Happened(moment));

@@ -1,0 +1,164 @@
+//! Objects and local files that are damaged, missing or out of date.
+
+use storage::Disk as _;
+
+use super::*;
+
+#[test]
+fn any_flipped_or_missing_byte_of_an_object_is_an_error_that_names_it() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 10));
+    leader.settle(&bucket);
+    let objects: &dyn Bucket = &bucket.objects;
+    let read_all = async || {
+        let (manifest, _) = load_manifest(objects, &dir(1), None).await?.unwrap();
+        for segment in manifest.segments() {
+            read_segment(objects, &dir(1), segment).await?;
+            segment.load_producers(objects, &dir(1)).await?;
+        }
+        Ok::<_, TierError>(())
+    };
+    for key in bucket.objects.keys() {
+        let sound = ready(objects.get(&key)).unwrap().unwrap().0;
+        for at in 0..sound.len() {
+            for is_flipped in [true, false] {
+                bucket.edit(&key, |it| {
+                    if is_flipped {
+                        it[at] ^= 0x40
+                    } else {
+                        it.truncate(at)
+                    }
+                });
+                let error = ready(read_all()).expect_err(&format!("{key} at {at}"));
+                assert!(
+                    error.to_string().contains(&key) && !error.is_transient(),
+                    "{error}"
+                );
+                ready(objects.put(&key, sound.clone())).unwrap();
+            }
+        }
+    }
+}
+
+#[test]
+fn a_corrupt_block_fails_its_reader_and_no_other() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 4));
+    leader.settle(&bucket);
+    let key = &bucket.pieces()[0];
+    bucket.edit(key, |it| it[30] ^= 1);
+    assert!(leader.fetch(&bucket, 0).unwrap_err().to_string().contains(key));
+    assert!(!leader.fetch(&bucket, 1).unwrap().records.is_empty());
+}
+
+#[test]
+fn a_manifest_that_was_deleted_or_rolled_back_stops_tiering_and_the_sweep() {
+    for is_deleted in [false, true] {
+        let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 2));
+        leader.settle(&bucket);
+        let old = store::encode("", &bucket.manifest()).unwrap();
+        leader.add(2);
+        leader.settle(&bucket);
+        let key = dir(1).manifest();
+        bucket
+            .objects
+            .apply(&if is_deleted {
+                Request::Delete(vec![key])
+            } else {
+                Request::Put(key, old)
+            })
+            .unwrap();
+        leader.elect(1, |_| {});
+        leader.add(3);
+        (0..12).for_each(|_| assert!(matches!(leader.work(&bucket), Some(TierError::Corrupt { .. }))));
+        assert_eq!((leader.starts(), bucket.pieces().len()), ((0, 4), 4));
+    }
+}
+
+#[test]
+fn no_manifest_is_created_in_a_bucket_without_the_clusters_marker() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 4));
+    leader.task = Task::new(tier(1), 0, LeaderEpoch(0), LIMITS, 0).in_bucket_of("cluster".into());
+    assert!(matches!(leader.work(&bucket), Some(TierError::Unfit(_))));
+    assert_eq!(bucket.objects.keys(), [""; 0]);
+    ready(catalog::write_marker(&bucket, "cluster")).unwrap();
+    leader.settle(&bucket);
+    assert_eq!(leader.starts(), (0, 4));
+}
+
+#[test]
+fn a_missing_last_piece_does_not_keep_an_unclean_leader_from_serving() {
+    let (bucket, mut old, mut new) = (
+        Flaky::default(),
+        Leader::new(config(), 4),
+        Leader::new(config(), 0),
+    );
+    old.settle(&bucket);
+    bucket
+        .objects
+        .apply(&Request::Delete(bucket.pieces().split_off(3)))
+        .unwrap();
+    new.elect_uncleanly(1);
+    new.settle(&bucket);
+    new.add(1);
+    assert_eq!(new.replica.high_watermark(), Offset(5));
+}
+
+/// Closes the log, lets `damage` change the disk, and opens it again.
+fn reopen(mut leader: Leader, damage: impl FnOnce(&SimDisk)) -> Leader {
+    let (end, log) = (
+        leader.replica.high_watermark(),
+        leader.replica.into_log(&mut Vec::new()),
+    );
+    log.close().unwrap();
+    damage(&leader.disk);
+    let place = LogPlace {
+        disk: Arc::new(leader.disk.clone()),
+        dir: "/data/orders-0".into(),
+        topic_partition: TopicPartition::new("orders", 0),
+    };
+    let checkpoint = storage::LogCheckpoint {
+        shutdown: storage::Shutdown::Clean,
+        recovery_point: end,
+        log_start_offset: Offset::ZERO,
+        compacted_upto: Offset::ZERO,
+    };
+    let (log, _) = Log::open(place, checkpoint, Arc::new(config()), NOW).unwrap();
+    leader.replica = Replica::new(log, Durability::PageCache, end);
+    leader.elect(1, |_| {});
+    leader
+}
+
+#[test]
+fn a_log_with_a_missing_segment_is_not_uploaded_with_its_hole() {
+    let remove = |disk: &SimDisk| {
+        disk.remove_file(Path::new("/data/orders-0/00000000000000000004.log"))
+            .unwrap()
+    };
+    let (bucket, mut leader) = (Flaky::default(), reopen(Leader::new(config(), 9), remove));
+    assert!(matches!(
+        leader.work(&bucket),
+        Some(TierError::Damaged {
+            offset: Offset(2),
+            ..
+        })
+    ));
+    assert_eq!(bucket.manifest().offsets().end, Offset(2));
+}
+
+#[test]
+fn a_transaction_that_its_index_has_lost_is_not_uploaded_as_committed() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 0));
+    leader.begin_transaction(7);
+    leader.add(3);
+    leader.end_transaction(7, ControlRecordType::Abort);
+    leader.add(4);
+    let remove = |disk: &SimDisk| {
+        disk.remove_file(Path::new("/data/orders-0/00000000000000000004.txnindex"))
+            .unwrap()
+    };
+    let error = reopen(leader, remove).work(&bucket).unwrap();
+    assert!(
+        error.to_string().contains("00000000000000000004.txnindex"),
+        "{error}"
+    );
+    assert_eq!(bucket.manifest().bytes(), 0);
+}

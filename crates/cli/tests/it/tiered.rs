@@ -1,0 +1,441 @@
+//! Tiered storage from end to end: three nodes on MinIO, and `gracchus dev` on a directory.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use harness::minio::Minio;
+use serde_json::Value;
+
+use crate::gracchus::{Dev, Done, run, run_connected};
+use crate::growing::until;
+use crate::share_groups::words;
+use crate::three_nodes::Cluster;
+use crate::web::ask;
+
+/// Segments of some 70 records, none of which stays local once it is uploaded.
+const TIERED: &str =
+    "-c remote.storage.enable=true -c internal.segment.bytes=1024 -c local.retention.bytes=1";
+const SMALL_BATCHES: &str = "-X batch.size=200";
+const PROMPT: &str = "log.retention.check.interval.ms=200\nlog.initial.task.delay.ms=0\nremote.backup.interval.ms=200\n\
+    remote.log.manager.task.interval.ms=200\nlog.segment.delete.delay.ms=200";
+
+fn numbers(range: std::ops::Range<i64>) -> String {
+    range.map(|number| format!("{number}\n")).collect()
+}
+
+fn json(done: Done) -> Value {
+    serde_json::from_str(&done.ok()).unwrap()
+}
+
+/// The commands of a test, against one broker.
+struct Shell(String);
+
+impl Shell {
+    fn feed(&self, line: &str, input: &str) -> Done {
+        run_connected(&words(&format!("{line} --bootstrap-server {}", self.0)), input)
+    }
+
+    fn run(&self, line: &str) -> Done {
+        self.feed(line, "")
+    }
+
+    fn produce(&self, topic: &str, range: std::ops::Range<i64>) {
+        self.feed(&format!("produce {topic} {SMALL_BATCHES}"), &numbers(range))
+            .ok();
+    }
+
+    fn consume(&self, topic: &str) -> String {
+        self.run(&format!("consume {topic} --until-end")).ok()
+    }
+
+    /// -1 for none.
+    fn offset(&self, topic: &str, time: &str) -> i64 {
+        let printed = self
+            .run(&format!("kafka-get-offsets --topic {topic} --time {time}"))
+            .out;
+        printed.trim().rsplit(':').next().unwrap().parse().unwrap_or(-1)
+    }
+
+    /// Waits until the records up to an offset are only in the bucket.
+    fn offloaded(&self, topic: &str, offset: i64) {
+        until(|| self.offset(topic, "earliest-local") > offset);
+    }
+}
+
+#[test]
+fn three_nodes_on_minio_outlast_an_outage_and_a_new_cluster_is_restored_from_the_bucket() {
+    if !Minio::is_installed() {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let mut minio = Minio::start(dir.path(), testkit::free_address().to_string()).unwrap();
+    let settings = format!(
+        "{}\n{PROMPT}\noffsets.topic.num.partitions=2\nsuper.users=User:ANONYMOUS\n\
+         authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+        minio.properties()
+    );
+    let old = Cluster::start(&settings);
+    let shell = Shell(old.addresses[2].clone());
+    let configs = TIERED.replace("-c", "--config");
+    shell
+        .run(&format!(
+            "kafka-topics --create --topic t --replica-assignment 1:2:3 {configs}"
+        ))
+        .ok();
+    old.nodes.borrow_mut()[1] = None;
+    shell.produce("t", 0..400);
+    shell.offloaded("t", 300);
+
+    // Broker 2 starts behind the remote records, and leads without having had them.
+    old.launch(2);
+    until(|| shell.run("cluster health").code == 0);
+    shell.run("partition verify t").ok();
+    minio.kill();
+    old.nodes.borrow_mut()[0] = None;
+    shell.produce("t", 400..800);
+    assert_eq!(
+        shell.run("consume t --offset 400 --until-end").ok(),
+        numbers(400..800)
+    );
+    until(|| {
+        shell.run("cluster health").out.contains("Connection refused")
+            && old.has_logged("tiered storage failed")
+    });
+    minio.resume().unwrap();
+    old.launch(1);
+    shell.offloaded("t", 700);
+    assert_eq!(shell.consume("t"), numbers(0..800));
+    check_restore(old, &settings);
+}
+
+/// `old` has the topic `t` with 800 records, most of them uploaded.
+fn check_restore(old: Cluster, settings: &str) {
+    let shell = Shell(old.addresses[2].clone());
+    for line in [
+        "topic create plain -p 2 -c retention.ms=777777",
+        "group reset-offsets early -t t --to 5 --execute",
+        "group reset-offsets late -t t --to 800 --execute",
+        "user add alice",
+        "acl add alice --topic secret --operation read",
+        "quota set --user alice producer_byte_rate=4321",
+        "config set --all-brokers log.cleaner.min.cleanable.ratio=0.25",
+    ] {
+        shell.run(line).ok();
+    }
+    let new = Cluster::start_as("cmVzdG9yZWQtY2x1c3Rlcg", settings);
+    let restore = format!(
+        "cluster restore --node-config {} -o json",
+        new.path(1, "properties")
+    );
+    let shell = Shell(new.addresses[0].clone());
+    until(|| {
+        let plan = json(shell.run(&format!("{restore} --dry-run")));
+        [
+            ("groups", 2),
+            ("acls", 1),
+            ("quotas", 1),
+            ("other_configurations", 1),
+        ]
+        .iter()
+        .all(|(name, count)| plan[name] == *count)
+    });
+    assert!(
+        !shell.run("topic list").ok().contains("plain"),
+        "a dry run changes nothing"
+    );
+    drop(old);
+    shell.run(&restore).ok();
+    let end = shell.offset("t", "latest");
+    assert!((700..800).contains(&end));
+    shell.produce("t", end..900);
+    assert_eq!(shell.consume("t"), numbers(0..900));
+    shell.run(&restore).ok();
+    let committed = |group| {
+        json(shell.run(&format!("group describe {group} -o json")))[0]["partitions"][0]["offset"].clone()
+    };
+    assert_eq!([committed("early"), committed("late")], [5, end]);
+    for (line, expected) in [
+        ("topic describe plain", "777777"),
+        ("user list", "alice"),
+        ("acl list", "secret"),
+        ("quota list", "4321"),
+    ] {
+        assert!(shell.run(line).ok().contains(expected), "{line}");
+    }
+}
+
+/// A node with its bucket in a directory that outlives it.
+fn dev(bucket: &Path, more: &[&str]) -> (Dev, Shell) {
+    dev_in(tempfile::tempdir().unwrap(), bucket, more)
+}
+
+fn dev_in(data: tempfile::TempDir, bucket: &Path, more: &[&str]) -> (Dev, Shell) {
+    let mut arguments = vec!["--tiered-storage", bucket.to_str().unwrap()];
+    arguments.extend(
+        PROMPT
+            .lines()
+            .flat_map(|setting| ["--override", setting])
+            .chain(more.iter().copied()),
+    );
+    let dev = Dev::start_again(data, &arguments);
+    let shell = Shell(dev.server.clone());
+    (dev, shell)
+}
+
+/// The first pieces of the segments in a directory, oldest first.
+fn pieces(dir: &Path) -> Vec<PathBuf> {
+    let paths = fs::read_dir(dir)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|it| it.path());
+    let mut all: Vec<_> = paths
+        .flat_map(|path| if path.is_dir() { pieces(&path) } else { vec![path] })
+        .collect();
+    all.retain(|path| path.extension().is_some_and(|it| it == "0"));
+    all.sort();
+    all
+}
+
+#[test]
+fn a_restart_keeps_the_start_and_a_broker_without_its_bucket_does_not_start() {
+    let bucket = tempfile::tempdir().unwrap();
+    let (node, shell) = dev(bucket.path(), &[]);
+    shell.run("topic create plain").ok();
+    assert_eq!(
+        fs::read_dir(bucket.path()).unwrap().count(),
+        0,
+        "no topic is tiered yet"
+    );
+    shell.run(&format!("topic create t -p 1 {TIERED}")).ok();
+    shell.produce("t", 0..400);
+    shell.offloaded("t", 300);
+    shell.run("records delete t:0 --before 150").ok();
+    let (_, data) = node.stop();
+    let dir = data.path().join("data");
+    let refused = run(
+        &[
+            "dev",
+            "--host",
+            "127.0.0.1",
+            "--port",
+            "0",
+            "--data-dir",
+            dir.to_str().unwrap(),
+        ],
+        "",
+    );
+    assert!(
+        refused.code != 0 && refused.err.contains("topic t uses tiered storage"),
+        "{refused:?}"
+    );
+    let (_node, shell) = dev_in(data, bucket.path(), &[]);
+    assert_eq!(
+        (shell.offset("t", "earliest"), shell.offset("t", "1")),
+        (150, 150)
+    );
+    assert_eq!(shell.consume("t"), numbers(150..400));
+    let described = json(shell.run("topic describe t -o json"));
+    assert!(
+        described[0]["partitions"][0]["remote_bytes"].as_u64() > Some(1_000),
+        "{described}"
+    );
+    shell
+        .run("topic alter t -c remote.storage.enable=false -c remote.log.delete.on.disable=true")
+        .ok();
+    until(|| pieces(bucket.path()).is_empty());
+    assert_eq!(shell.offset("t", "earliest"), shell.offset("t", "earliest-local"));
+}
+
+#[test]
+fn a_corrupt_object_is_named_and_nothing_is_skipped() {
+    let bucket = tempfile::tempdir().unwrap();
+    let (_node, shell) = dev(bucket.path(), &[]);
+    shell.run(&format!("topic create t -p 1 {TIERED}")).ok();
+    shell.produce("t", 0..400);
+    shell.offloaded("t", 300);
+    let piece = &pieces(bucket.path())[1];
+    let (name, sound) = (
+        piece.file_name().unwrap().to_str().unwrap(),
+        fs::read(piece).unwrap(),
+    );
+    fs::write(piece, [&[0xff], &sound[1..]].concat()).unwrap();
+    let before: i64 = name[..20].parse().unwrap();
+    until(|| shell.run("consume t --from-beginning --timeout 2").out == numbers(0..before));
+    assert!(shell.run("cluster health").out.contains(name));
+    fs::write(piece, sound).unwrap();
+    assert_eq!(shell.consume("t"), numbers(0..400));
+    shell.run("topic delete t").ok();
+    until(|| pieces(bucket.path()).is_empty());
+}
+
+#[test]
+fn consumers_and_share_groups_get_no_aborted_record_from_the_bucket() {
+    let bucket = tempfile::tempdir().unwrap();
+    let (_node, shell) = dev(bucket.path(), &[]);
+    shell.run(&format!("topic create t -p 1 {TIERED}")).ok();
+    let produce = format!("produce t --transaction -i json {SMALL_BATCHES}");
+    let lines = |range: std::ops::Range<i64>| {
+        range
+            .map(|it| format!("{{\"value\":\"{it}\"}}\n"))
+            .collect::<String>()
+    };
+    shell.feed(&produce, &lines(0..100)).ok();
+    assert_ne!(
+        shell.feed(&produce, &(lines(1_000..1_300) + "not JSON\n")).code,
+        0
+    );
+    shell.feed(&produce, &lines(100..300)).ok();
+    shell.offloaded("t", shell.offset("t", "latest") - 100);
+    assert_eq!(
+        shell.run("consume t --until-end --committed").ok(),
+        numbers(0..300)
+    );
+    shell
+        .run("config set -g s share.auto.offset.reset=earliest share.isolation.level=read_committed")
+        .ok();
+    assert_eq!(shell.run("consume t -g s --share -n 300").ok(), numbers(0..300));
+}
+
+#[test]
+fn a_compacted_topic_is_compacted_in_the_bucket_and_mirrored_whole_after_an_outage() {
+    let dir = tempfile::tempdir().unwrap();
+    let (bucket, away) = (dir.path().join("bucket"), dir.path().join("away"));
+    let (node, shell) = dev(&bucket, &[]);
+    shell
+        .run(&format!(
+            "topic create t -p 1 {TIERED} -c cleanup.policy=compact -c min.cleanable.dirty.ratio=0"
+        ))
+        .ok();
+    let lines: String = (0..600)
+        .map(|it| format!("{}:{it}\n", if it < 5 { it + 10 } else { it % 3 }))
+        .collect();
+    shell
+        .feed(&format!("produce t -K : {SMALL_BATCHES}"), &lines)
+        .ok();
+    until(|| shell.consume("t").lines().count() < 100);
+    assert!(
+        shell.consume("t").starts_with(&numbers(0..5)) && shell.consume("t").ends_with(&numbers(597..600))
+    );
+
+    // A new process has nothing in its cache, and finds a file where the bucket was.
+    let (_, data) = node.stop();
+    fs::rename(&bucket, &away).unwrap();
+    fs::write(&bucket, "").unwrap();
+    let ((_node, shell), target) = (dev_in(data, &bucket, &[]), Dev::start());
+    let mut mirror =
+        crate::growing::Node(target.begin(&["mirror", "run", "--from", &shell.0, "--topic", "t"]));
+    until(|| target.run(&["topic", "describe", "t"]).code == 0);
+    // Longer than the empty fetches after which the mirror passes over a gap.
+    std::thread::sleep(std::time::Duration::from_secs(6));
+    fs::remove_file(&bucket).unwrap();
+    fs::rename(&away, &bucket).unwrap();
+    let copied = || target.run(&words("consume t --until-end")).ok();
+    until(|| copied().ends_with("599\n"));
+    assert!(copied().starts_with(&numbers(0..5)) && mirror.0.try_wait().unwrap().is_none());
+}
+
+#[test]
+fn a_read_replica_follows_and_a_restore_takes_the_data_over() {
+    let bucket = tempfile::tempdir().unwrap();
+    let ((_first, owner), (_second, other)) = (dev(bucket.path(), &[]), dev(bucket.path(), &[]));
+    owner.run(&format!("topic create t -p 1 {TIERED}")).ok();
+    owner.produce("t", 0..200);
+    owner.offloaded("t", 100);
+    let restore = format!("topic restore t --bucket file://{}", bucket.path().display());
+    let (_third, stranger) = dev(&bucket.path().join("another"), &[]);
+    assert!(
+        stranger
+            .run(&restore)
+            .err
+            .contains("start the brokers with remote.log.storage.url")
+    );
+    other.run(&format!("{restore} --as copy --read-replica")).ok();
+    assert!(other.feed("produce copy", "x\n").err.contains("read replica"));
+    owner.produce("t", 200..400);
+    until(|| other.consume("copy").starts_with(&numbers(0..300)));
+    other.run(&restore).ok();
+    owner.produce("t", 400..600);
+    until(|| {
+        owner
+            .run("cluster health")
+            .out
+            .contains("taken over by a restore")
+    });
+    owner.run("topic delete t").ok();
+    until(|| owner.run("cluster health").code == 0);
+    assert!(other.consume("t").starts_with(&numbers(0..300)));
+}
+
+#[test]
+fn a_restore_has_the_committed_schemas_and_reports_a_topic_that_it_cannot_read() {
+    let bucket = tempfile::tempdir().unwrap();
+    let registries = [(); 2].map(|()| testkit::free_address().to_string());
+    let listeners = registries
+        .clone()
+        .map(|it| format!("schema.registry.listener=http://{it}"));
+    let (old, shell) = dev(bucket.path(), &["--override", &listeners[0]]);
+    let header = "Content-Type: application/vnd.schemaregistry.v1+json\r\n";
+    until(|| {
+        ask(
+            &registries[0],
+            "POST /subjects/s/versions",
+            header,
+            r#"{"schema":"\"string\""}"#,
+        )
+        .1["id"]
+            == 1
+    });
+    let aborted = (0..300)
+        .map(|it| format!("{{\"key\":\"{it}\",\"value\":\"x\"}}\n"))
+        .collect::<String>()
+        + "not JSON\n";
+    assert_ne!(
+        shell
+            .feed(
+                &format!("produce _schemas --transaction -i json {SMALL_BATCHES}"),
+                &aborted
+            )
+            .code,
+        0
+    );
+    for topic in ["bad", "good"] {
+        shell.run(&format!("topic create {topic} -p 1 {TIERED}")).ok();
+        shell.produce(topic, 0..200);
+        shell.offloaded(topic, 100);
+    }
+    let (_new, new) = dev(bucket.path(), &["--override", &listeners[1]]);
+    let restore = format!(
+        "cluster restore --bucket file://{} -o json",
+        bucket.path().display()
+    );
+    let records = || {
+        json(new.run(&format!("{restore} --dry-run")))["schema_records"]
+            .as_u64()
+            .unwrap()
+    };
+    until(|| records() > 0);
+    assert!(records() < 5);
+    drop(old);
+    let url = format!("file://{}", bucket.path().display());
+    let listed = json(run(
+        &["bucket", "list", "--orphans", "-o", "json", "--bucket", &url],
+        "",
+    ));
+    fs::write(
+        bucket
+            .path()
+            .join("topics")
+            .join(listed[0]["location"].as_str().unwrap())
+            .join("topic"),
+        "",
+    )
+    .unwrap();
+    let done = new.run(&restore);
+    assert!(
+        done.code == 3 && done.err.contains("not restored: topic bad"),
+        "{done:?}"
+    );
+    assert!(new.consume("good").starts_with(&numbers(0..100)) && !new.run("topic list").ok().contains("bad"));
+    until(|| ask(&registries[1], "GET /schemas/ids/1", "", "").1["schema"] == "\"string\"");
+}
