@@ -298,6 +298,7 @@ mod tests {
             &it.share_partitions,
             &it.balancer,
             &it.log_dir_moves,
+            &it.remote,
         );
         format!("{of_node:?} {of_logs:?} {of_groups:?} {of_others:?}")
     }

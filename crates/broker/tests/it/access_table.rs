@@ -14,6 +14,9 @@ use crate::support::Node;
 /// Request, user and outcome.
 const RECORDING: &str = include_str!("../data/access.tsv");
 
+/// Permissions for requests that Apache Kafka cannot answer, and so no recording has. The CLI's `tiered.rs` tests this one.
+const OWN_RIGHTS: [(&str, &str); 1] = [("CreateTopics", "Alter:Cluster")];
+
 /// Where we answer otherwise on purpose.
 struct Difference {
     /// How the requests begin.
@@ -141,7 +144,7 @@ fn untried(api: &Api, rows: &[Row]) -> Vec<String> {
     };
     for (operation, kind) in rights {
         let right = format!("{operation:?}:{kind:?}");
-        if !rows.iter().any(|row| decides(&right, row, &rows)) {
+        if !OWN_RIGHTS.contains(&(name, &*right)) && !rows.iter().any(|row| decides(&right, row, &rows)) {
             faults.push(format!("{name} names {right}, which decides no row"));
         }
     }

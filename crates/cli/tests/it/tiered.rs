@@ -439,3 +439,26 @@ fn a_restore_has_the_committed_schemas_and_reports_a_topic_that_it_cannot_read()
     assert!(new.consume("good").starts_with(&numbers(0..100)) && !new.run("topic list").ok().contains("bad"));
     until(|| ask(&registries[1], "GET /schemas/ids/1", "", "").1["schema"] == "\"string\"");
 }
+
+#[test]
+fn attaching_data_of_the_bucket_needs_alter_on_the_cluster() {
+    let bucket = tempfile::tempdir().unwrap();
+    let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";
+    let (_node, shell) = dev(
+        bucket.path(),
+        &[
+            "--override",
+            authorizer,
+            "--override",
+            "allow.everyone.if.no.acl.found=true",
+        ],
+    );
+    let create = "topic create copy --dry-run -c remote.storage.enable=true";
+    let attach = format!("{create} -c remote.read.replica.of=OdOFZ_8iTdKX2wmPuietww.1");
+    shell.run(&attach).ok();
+    // Once the cluster has an ACL, everybody else is denied there. Topics stay open.
+    shell.run("acl add admin --cluster --operation alter");
+    until(|| shell.run(&attach).code != 0);
+    assert!(shell.run(&attach).err.contains("AUTHORIZATION_FAILED"));
+    shell.run(create).ok();
+}
