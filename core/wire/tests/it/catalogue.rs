@@ -135,6 +135,10 @@ const OURS: &[&str] = &[
     "doubtful",
     "trouble",
     "mirrored_after",
+    "remote_errors",
+    "remote_size",
+    "upload_lag_bytes",
+    "tier",
     // Kafka's own, but newer than the schema.
     "last_producer_epoch",
 ];
