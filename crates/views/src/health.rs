@@ -15,7 +15,7 @@ use crate::topics::{configs_of, still_there};
 use crate::{Health, OfflineDir};
 
 /// For how long a broker, or the controllers, are waited for.
-const PATIENCE: Duration = Duration::from_secs(4);
+const BROKER_TIMEOUT: Duration = Duration::from_secs(4);
 
 impl Health {
     /// Looks at a cluster.
@@ -64,7 +64,9 @@ impl Health {
     async fn ask_brokers(&mut self, client: &Client, cluster: &ClusterDescription) {
         for node in cluster.nodes.iter().filter(|node| !node.is_fenced) {
             let broker = node.broker.id;
-            let answer = timeout(PATIENCE, client.describe_storage(broker, &[])).await.ok();
+            let answer = timeout(BROKER_TIMEOUT, client.describe_storage(broker, &[]))
+                .await
+                .ok();
             let errors = answer.iter().flatten().flat_map(|it| &it.remote_errors);
             self.remote_storage_errors
                 .extend(errors.map(|error| format!("broker {broker}: {error}")));
@@ -187,7 +189,7 @@ fn as_described(topic: &client::Topic) -> TopicDescription {
 
 /// Whether the controllers have a leader, as far as a cluster of this kind tells.
 async fn has_controller(client: &Client) -> bool {
-    match timeout(PATIENCE, client.describe_quorum()).await {
+    match timeout(BROKER_TIMEOUT, client.describe_quorum()).await {
         Ok(Ok(quorum)) => quorum.leader >= 0,
         // One that does not know the question has other ways.
         Ok(Err(ClientError::UnsupportedApi { .. })) => true,
