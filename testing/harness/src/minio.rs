@@ -8,7 +8,7 @@ use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::{Pid, Signal, WaitId, WaitIdOptions, kill_process, waitid};
 
 use crate::program::{Owned, append_to};
 use crate::time::retry;
@@ -91,7 +91,14 @@ impl Minio {
 
     /// Sends SIGSTOP: it accepts connections and responds to nothing.
     pub fn pause(&self) -> Result<()> {
-        self.signal(Signal::STOP)
+        self.signal(Signal::STOP)?;
+        // Its threads go on serving until each has seen the signal.
+        let child = self.child.as_ref().context("MinIO is not running")?;
+        waitid(
+            WaitId::Pid(Pid::from_child(&child.0)),
+            WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT,
+        )?;
+        Ok(())
     }
 
     fn signal(&self, signal: Signal) -> Result<()> {

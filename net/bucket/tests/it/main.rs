@@ -94,7 +94,7 @@ async fn minio_keeps_the_contract_and_its_failures_are_named() {
     let with = |line: &str| open(&format!("{properties}\nremote.log.storage.{line}")).unwrap();
     keeps_the_contract(&*with("url=s3://tiered/a/prefix/")).await;
     let fails = async |line: &str, cause: &str| {
-        let error = with(line).get("key").await.unwrap_err();
+        let error = with(line).get("key").await.expect_err(line);
         assert!(
             error.failure == Failure::Unavailable && error.message.contains(cause),
             "{error}"
