@@ -82,7 +82,9 @@ impl HttpService for Connector {
             .await
             .map_err(|error| match error.is_connect() {
                 true => HttpError::new(HttpErrorKind::Connect, error),
-                false => HttpError::new(HttpErrorKind::Interrupted, error),
+                // Stores close idle connections, and MinIO some after a refusal. The library repeats a conditional write only after
+                // this kind, and that is safe: one that was applied conflicts with itself.
+                false => HttpError::new(HttpErrorKind::Request, error),
             })?;
         let interrupted = |error| HttpError::new(HttpErrorKind::Interrupted, error);
         Ok(response.map(|body| HttpResponseBody::new(body.map_err(interrupted))))

@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use std::collections::BTreeMap;
+use std::io::{BufRead as _, BufReader, Write as _};
 use std::sync::Arc;
 
 use bucket::{BucketConfig, ConfigError};
@@ -106,6 +107,29 @@ async fn minio_keeps_the_contract_and_its_failures_are_named() {
     fails("request.timeout.ms=200", "no response within 200 ms").await;
     minio.kill();
     fails("region=us-east-1", "Connection refused").await;
+}
+
+#[tokio::test]
+async fn a_swap_is_sent_again_when_the_store_closes_its_connection() {
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoint = format!("endpoint=http://{}", listener.local_addr().unwrap());
+    std::thread::spawn(move || {
+        for response in ["", "HTTP/1.1 200 OK\r\nETag: \"1\"\r\nContent-Length: 0\r\n\r\n"] {
+            let (mut connection, _) = listener.accept().unwrap();
+            let mut lines = BufReader::new(&connection).lines();
+            while lines.next().unwrap().unwrap() != "body" {}
+            connection.write_all(response.as_bytes()).unwrap();
+        }
+    });
+    let bucket = open(&format!(
+        "url=s3://b\n{endpoint}\ncredentials=static\naccess.key=a\nsecret.key=s"
+    ))
+    .unwrap();
+    let version = bucket
+        .swap("key", Bytes::from_static(b"body\n"), None)
+        .await
+        .unwrap();
+    assert_eq!(version.tag.as_deref(), Some("\"1\""));
 }
 
 #[tokio::test]
