@@ -109,7 +109,8 @@ impl Context<'_> {
     }
 
     fn enabling(&self, name: &str, tier: &Tier) -> Result<Vec<MetadataRecord>, String> {
-        if is_internal(name) {
+        // The backup of the schemas is read from the local log.
+        if is_internal(name) || name == "_schemas" {
             return Err(format!("The internal topic {name} cannot use tiered storage."));
         }
         let mut brokers = self.image.cluster.brokers();

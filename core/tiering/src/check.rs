@@ -48,13 +48,12 @@ impl Check {
     }
 }
 
+fn unfit(cause: &str) -> TierError {
+    TierError::Unfit(format!("the store cannot be used for tiered storage: {cause}"))
+}
+
 fn require(holds: bool, otherwise: &str) -> Result<(), TierError> {
-    match holds {
-        true => Ok(()),
-        false => Err(TierError::Unfit(format!(
-            "the store cannot be used for tiered storage: {otherwise}"
-        ))),
-    }
+    holds.then_some(()).ok_or_else(|| unfit(otherwise))
 }
 
 async fn objects(bucket: &dyn Bucket, dir: &str, key: &str) -> Result<(), TierError> {
@@ -104,18 +103,16 @@ async fn must_swap(
     body: &'static [u8],
     expected: Option<Version>,
 ) -> Result<Version, TierError> {
-    let swapped = bucket.swap(key, Bytes::from_static(body), expected).await;
-    if let Some(error) = swapped
-        .as_ref()
-        .err()
-        .filter(|it| it.failure == Failure::Conflict)
-    {
-        require(
-            false,
-            &format!("it refuses a conditional write whose condition holds: {error}"),
-        )?;
+    match bucket.swap(key, Bytes::from_static(body), expected).await {
+        // A swap that was sent twice conflicts with itself.
+        Err(error) if error.failure == Failure::Conflict => match bucket.get(key).await? {
+            Some((read, version)) if read == body => Ok(version),
+            _ => Err(unfit(&format!(
+                "it refuses a conditional write whose condition holds: {error}"
+            ))),
+        },
+        swapped => Ok(swapped?),
     }
-    Ok(swapped?)
 }
 
 async fn races(bucket: &dyn Bucket, key: &str) -> Result<(), TierError> {

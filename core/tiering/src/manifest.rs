@@ -160,6 +160,12 @@ impl Manifest {
         self.segments.get(first..).unwrap_or_default()
     }
 
+    /// Whether an offset is at or above the start, and in no segment.
+    pub(crate) fn lacks(&self, offset: Offset) -> bool {
+        let next = self.segments_from(offset).first();
+        offset >= self.start && next.is_none_or(|it| it.name.base_offset > offset)
+    }
+
     /// Whether a log continues it. One epoch has one leader, so logs that agree in the epoch of an offset agree up to there.
     pub fn is_prefix_of(&self, log: &LogReader) -> bool {
         let own = log.epoch_of(Offset(self.end.0.saturating_sub(1)));

@@ -30,6 +30,7 @@ enum Fault {
     LosesResponse,
     IgnoresConditions,
     RefusesConditions,
+    RepeatsSwaps,
 }
 
 #[derive(Default)]
@@ -97,6 +98,9 @@ impl Bucket for Flaky {
                     self.objects.apply(&Request::Put(key, body))
                 }
                 (Some(Fault::RefusesConditions), Request::Swap(.., Some(_))) => failed(Failure::Conflict),
+                (Some(Fault::RepeatsSwaps), request @ Request::Swap(..)) => {
+                    self.objects.apply(&request).and(self.objects.apply(&request))
+                }
                 (_, request) => self.objects.apply(&request),
             },
         ))

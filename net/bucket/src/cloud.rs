@@ -151,6 +151,8 @@ fn classify(error: Error) -> (Failure, String) {
         // No object is known to be absent from a bucket that is not there.
         _ if is_bucket_missing => Failure::Unavailable,
         Error::NotFound { .. } => Failure::NotFound,
+        // Garage reports an absent key inside the response to DeleteObjects, where S3 reports a deletion.
+        _ if error.to_string().ends_with("(code: NoSuchKey)") => Failure::NotFound,
         Error::AlreadyExists { .. } | Error::Precondition { .. } => Failure::Conflict,
         _ if cause.contains("InvalidRange") => Failure::WrongSize,
         _ => Failure::Unavailable,

@@ -216,3 +216,61 @@ fn azure(sources: &Sources<'_>) -> Result<MicrosoftAzureBuilder, ConfigError> {
     };
     Ok(builder.with_config(AzureConfigKey::CredentialType, kind))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_choice_whose_variable_is_missing_names_it_and_tries_nothing_else() {
+        let cases = [
+            (Provider::S3, Credentials::Environment, "AWS_ACCESS_KEY_ID"),
+            (
+                Provider::S3,
+                Credentials::WebIdentity,
+                "AWS_WEB_IDENTITY_TOKEN_FILE",
+            ),
+            (
+                Provider::S3,
+                Credentials::Container,
+                "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+            ),
+            (
+                Provider::Gcs,
+                Credentials::Environment,
+                "GOOGLE_APPLICATION_CREDENTIALS",
+            ),
+            (
+                Provider::Azure,
+                Credentials::Environment,
+                "AZURE_STORAGE_ACCOUNT_KEY",
+            ),
+            (Provider::Azure, Credentials::WebIdentity, "AZURE_CLIENT_ID"),
+            (Provider::Azure, Credentials::Container, "IDENTITY_ENDPOINT"),
+        ];
+        for (provider, credentials, variable) in cases {
+            let cloud = Cloud {
+                provider,
+                bucket: "b".to_owned(),
+                prefix: String::new(),
+                endpoint: Some("http://127.0.0.1:1".to_owned()),
+                region: "us-east-1".to_owned(),
+                credentials,
+                access_key: Some("a".to_owned()),
+                secret_key: Some("s".to_owned()),
+                trust_store: None,
+                timeout: Duration::from_secs(1),
+            };
+            let sources = Sources {
+                cloud: &cloud,
+                environment: &|_| None,
+            };
+            let error = match provider {
+                Provider::S3 => s3(&sources).err(),
+                Provider::Gcs => gcs(&sources).err(),
+                Provider::Azure => azure(&sources).err(),
+            };
+            assert!(error.unwrap().expected.ends_with(variable), "{variable}");
+        }
+    }
+}

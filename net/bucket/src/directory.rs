@@ -5,10 +5,12 @@ use std::io::{self, Write};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 
 use ring::digest::{SHA256, digest};
 use tiering::{Bucket, BucketError, Failure, OBJECT_BYTES_MAX, Pending, Request, Response, Version};
+use tokio::sync::Semaphore;
 
 /// Locked for each swap.
 const LOCK: &str = ".lock";
@@ -16,11 +18,14 @@ const LOCK: &str = ".lock";
 const INCOMING: &str = ".incoming";
 /// An older file in there belongs to a process that has died.
 const ABANDONED: Duration = Duration::from_secs(3_600);
+/// A request that hangs keeps its thread and its body after its timeout.
+const REQUESTS_MAX: usize = 32;
 
 #[derive(Clone)]
 pub(crate) struct Directory {
     root: PathBuf,
     timeout: Duration,
+    running: Arc<Semaphore>,
 }
 
 type Outcome = Result<Response, (Failure, String)>;
@@ -61,7 +66,11 @@ fn create_dir(dir: &Path) -> io::Result<()> {
 
 impl Directory {
     pub(crate) fn new(root: PathBuf, timeout: Duration) -> Directory {
-        Directory { root, timeout }
+        Directory {
+            root,
+            timeout,
+            running: Arc::new(Semaphore::new(REQUESTS_MAX)),
+        }
     }
 
     fn apply(&self, request: &Request) -> Outcome {
@@ -171,11 +180,15 @@ impl Bucket for Directory {
     fn call(&self, request: Request) -> Pending<'_> {
         let (own, described) = (self.clone(), request.describe());
         Box::pin(async move {
-            let applying = tokio::task::spawn_blocking(move || own.apply(&request));
-            let outcome = tokio::time::timeout(self.timeout, applying)
-                .await
-                .ok()
-                .and_then(Result::ok);
+            let applying = async {
+                let permit = self.running.clone().acquire_owned().await.ok()?;
+                let apply = move || {
+                    let _permit = permit;
+                    own.apply(&request)
+                };
+                tokio::task::spawn_blocking(apply).await.ok()
+            };
+            let outcome = tokio::time::timeout(self.timeout, applying).await.ok().flatten();
             let late = || {
                 Err((
                     Failure::Unavailable,

@@ -109,6 +109,7 @@ fn wrong_combinations_are_refused_with_their_cause() {
         ),
         ("t", "remote.read.replica.of=../x", "remote.read.replica.of"),
         ("__consumer_offsets", "", "internal topic"),
+        ("_schemas", "", "internal topic"),
     ] {
         let error = create(&mut cluster, name, &format!("{ON} {settings}"));
         assert!(error.contains(cause), "{settings}: {error}");

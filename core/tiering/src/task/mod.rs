@@ -234,7 +234,10 @@ impl Task {
             return None;
         }
         if self.has_view && self.matches(replica.log()) {
-            replica.set_remote_range(self.view.manifest.offsets(), woken);
+            // A first manifest counts only once it is written: a deposed leader may create another.
+            if self.view.manifest.counter > 0 {
+                replica.set_remote_range(self.view.manifest.offsets(), woken);
+            }
             if self.tier.is_read_replica || matches!(self.access, Access::Fenced(_)) {
                 replica.manifest_adopted();
             }
@@ -268,7 +271,7 @@ impl Task {
             Step::Trim(start) => self.trim(bucket, leader, *start, due_ms).await,
             Step::DeleteGarbage => self.delete_garbage(bucket, now_ms).await,
             Step::Compact => self.compact(bucket, leader, now_ms).await,
-            Step::Sweep => self.sweep(bucket, now_ms).await,
+            Step::Sweep => self.sweep(bucket, leader, now_ms).await,
             Step::Halt => Err(TierError::Diverged {
                 key: self.view.dir.manifest(),
                 end: self.view.manifest.end,
@@ -485,10 +488,21 @@ impl Task {
     }
 
     /// No later manifest can name an object of this or an earlier writer that the fenced one does not name. No clock is needed.
-    async fn sweep(&mut self, bucket: &dyn Bucket, now_ms: i64) -> Result<Done, TierError> {
+    async fn sweep(
+        &mut self,
+        bucket: &dyn Bucket,
+        leader: &TierLeader,
+        now_ms: i64,
+    ) -> Result<Done, TierError> {
         let dir = &self.view.dir;
         let mut orphans = unreferenced(&self.view.manifest, bucket.list_objects(dir.as_str()).await?);
         orphans.retain(|(_, writer)| *writer <= self.writer() || Plant::TierSweepsLaterWriters.is_planted());
+        // After a manifest was rolled back, these may hold the only replica of their records.
+        let (manifest, local_start) = (&self.view.manifest, leader.log.reader().log_start_offset());
+        orphans.retain(|(object, _)| {
+            Name::of_object(object)
+                .is_none_or(|it| it.base_offset >= local_start || !manifest.lacks(it.base_offset))
+        });
         bucket
             .delete(orphans.iter().map(|(object, _)| dir.key(object)).collect())
             .await?;

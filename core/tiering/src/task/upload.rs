@@ -57,13 +57,12 @@ fn check_abort(check: &mut AbortCheck, log: &LogReader, entry: &Entry) -> Result
     match entry {
         Entry::Batch(batch) if !check.passes(batch) => {
             let marker = batch.header().base_offset;
-            Err(damaged(
+            let error = ReadError::UnlistedAbort {
+                segment: log.segment_start(marker),
                 marker,
-                ReadError::UnlistedAbort {
-                    segment: log.segment_start(marker),
-                    marker,
-                },
-            ))
+            };
+            let remedy = "stop this broker and replace that file with a one-byte file; the index is rebuilt at startup";
+            Err(damaged(marker, format_args!("{error}; {remedy}")))
         }
         _ => Ok(()),
     }

@@ -128,6 +128,48 @@ fn reopen(mut leader: Leader, damage: impl FnOnce(&SimDisk)) -> Leader {
 }
 
 #[test]
+fn a_restarted_leader_does_not_sweep_what_a_rolled_back_manifest_has_lost() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 2));
+    leader.settle(&bucket);
+    let old = store::encode("", &bucket.manifest()).unwrap();
+    leader.add(2);
+    leader.settle(&bucket);
+    let before = bucket.pieces();
+    bucket
+        .objects
+        .apply(&Request::Put(dir(1).manifest(), old))
+        .unwrap();
+    let mut leader = reopen(leader, |_| {});
+    leader.add(3);
+    leader.settle(&bucket);
+    assert!(before.iter().all(|piece| bucket.pieces().contains(piece)));
+}
+
+#[test]
+fn a_first_manifest_that_a_deposed_leader_creates_meanwhile_is_accepted() {
+    let (bucket, mut old, mut new) = (
+        Flaky::default(),
+        Leader::new(config(), 4),
+        Leader::new(config(), 4),
+    );
+    new.replica
+        .set_remote_range(Offset(2)..Offset::ZERO, &mut Vec::new());
+    new.elect(1, |_| {});
+    new.step(&bucket).unwrap().unwrap();
+    new.task.observe(&mut new.replica, NOW, &mut Vec::new());
+    (0..2).for_each(|_| drop(old.step(&bucket)));
+    assert!(new.work(&bucket).unwrap().is_race());
+    new.settle(&bucket);
+}
+
+#[test]
+fn the_check_accepts_a_swap_that_conflicts_with_its_own_repetition() {
+    let bucket = Flaky::default();
+    bucket.set(Some(("", Fault::RepeatsSwaps)));
+    ready(check::Check::Conditions.run(&bucket, 1)).unwrap();
+}
+
+#[test]
 fn a_log_with_a_missing_segment_is_not_uploaded_with_its_hole() {
     let remove = |disk: &SimDisk| {
         disk.remove_file(Path::new("/data/orders-0/00000000000000000004.log"))

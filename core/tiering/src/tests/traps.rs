@@ -460,3 +460,63 @@ fn the_lag_is_known_during_an_outage_and_huge_limits_delete_nothing() {
         ((0, 0), offsets(0..4))
     );
 }
+
+/// KIP-1023.
+#[test]
+fn an_empty_follower_starts_at_the_tiered_end_only_if_told_to() {
+    let mut config = config();
+    config.tier.as_mut().unwrap().local_retention_bytes = None;
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config, 7));
+    let member = Member {
+        id: BrokerId(2),
+        broker_epoch: Some(model::BrokerEpoch(1)),
+        in_sync: false,
+        is_active: true,
+    };
+    leader.elect(1, |it| it.members.push(member));
+    leader.settle(&bucket);
+    let mut start = |bootstrap| {
+        let asked = FollowerFetch {
+            follower: member.id,
+            broker_epoch: member.broker_epoch,
+            end: ToldEnd::Log(None),
+            log_start_offset: Offset::ZERO,
+            bootstrap,
+            fetch: Fetch {
+                offset: Offset::ZERO,
+                max_bytes: 1,
+                first_batch: FirstBatch::Whole,
+                isolation: Isolation::LogEnd,
+                source: Source::Leader,
+                current_leader_epoch: Some(LeaderEpoch(1)),
+                last_fetched_epoch: None,
+            },
+        };
+        match leader
+            .replica
+            .plan_follower_fetch(&asked, &mut Vec::new())
+            .and_then(|it| it.read())
+        {
+            Err(FetchRefused::MovedToTier(_, state)) => state.offset.0,
+            fetched => fetched.map(|_| 0).unwrap(),
+        }
+    };
+    assert_eq!(
+        [start(Bootstrap::LocalStart), start(Bootstrap::TieredEnd)],
+        [0, 6]
+    );
+}
+
+/// KIP-1241.
+#[test]
+fn an_upload_waits_for_the_copy_lag_in_time_or_in_bytes() {
+    let mut config = config();
+    let tier = config.tier.as_mut().unwrap();
+    (tier.copy_lag_ms, tier.copy_lag_bytes, tier.local_retention_bytes) = (600_000, 3 * BATCH_BYTES, None);
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config, 7));
+    leader.settle(&bucket);
+    assert_eq!(bucket.manifest().end, Offset(4));
+    leader.now_ms += 600_000;
+    leader.settle(&bucket);
+    assert_eq!(bucket.manifest().end, Offset(6));
+}

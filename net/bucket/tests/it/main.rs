@@ -2,7 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "a test that cannot go on has failed")]
 
 use std::collections::BTreeMap;
-use std::io::{BufRead as _, BufReader, Write as _};
+use std::io::{BufReader, Read as _, Write as _};
 use std::sync::Arc;
 
 use bucket::{BucketConfig, ConfigError};
@@ -85,6 +85,31 @@ async fn a_directory_keeps_the_contract() {
 }
 
 #[tokio::test]
+async fn a_directory_that_hangs_holds_a_bounded_number_of_requests() {
+    let dir = tempfile::tempdir().unwrap();
+    let bucket = open(&format!(
+        "url=file://{}\nrequest.timeout.ms=300",
+        dir.path().display()
+    ))
+    .unwrap();
+    let lock = std::fs::File::create(dir.path().join(".lock")).unwrap();
+    lock.lock().unwrap();
+    let body = Bytes::from(vec![1; 8]);
+    let swaps = (0..32).map(|_| bucket.swap("hangs", Bytes::from_static(b"x"), None));
+    assert!(
+        futures_util::future::join_all(swaps)
+            .await
+            .iter()
+            .all(Result::is_err)
+    );
+    let error = bucket.swap("late", body.clone(), None).await.unwrap_err();
+    assert!(
+        error.message.contains("no response within") && body.is_unique(),
+        "{error}"
+    );
+}
+
+#[tokio::test]
 async fn minio_keeps_the_contract_and_its_failures_are_named() {
     if !Minio::is_installed() {
         return;
@@ -109,22 +134,51 @@ async fn minio_keeps_the_contract_and_its_failures_are_named() {
     fails("region=us-east-1", "Connection refused").await;
 }
 
-#[tokio::test]
-async fn a_swap_is_sent_again_when_the_store_closes_its_connection() {
+/// An S3 store that gives each response on a connection of its own, after a request whose body ends with `end`.
+fn scripted(end: &'static [u8], responses: Vec<String>) -> Arc<dyn Bucket> {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let endpoint = format!("endpoint=http://{}", listener.local_addr().unwrap());
     std::thread::spawn(move || {
-        for response in ["", "HTTP/1.1 200 OK\r\nETag: \"1\"\r\nContent-Length: 0\r\n\r\n"] {
+        for response in responses {
             let (mut connection, _) = listener.accept().unwrap();
-            let mut lines = BufReader::new(&connection).lines();
-            while lines.next().unwrap().unwrap() != "body" {}
+            let (mut bytes, mut request) = (BufReader::new(&connection).bytes(), Vec::new());
+            while !request.ends_with(end) {
+                request.push(bytes.next().unwrap().unwrap());
+            }
             connection.write_all(response.as_bytes()).unwrap();
         }
     });
-    let bucket = open(&format!(
+    open(&format!(
         "url=s3://b\n{endpoint}\ncredentials=static\naccess.key=a\nsecret.key=s"
     ))
-    .unwrap();
+    .unwrap()
+}
+
+#[tokio::test]
+async fn an_absent_key_counts_as_deleted_and_a_denied_one_does_not() {
+    let key = "long/".repeat(80) + "key";
+    let response = |code: &str| {
+        let body = format!(
+            "<DeleteResult><Error><Key>{key}</Key><Code>{code}</Code><Message>no</Message></Error></DeleteResult>"
+        );
+        format!(
+            "HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: {}\r\n\r\n{body}",
+            body.len()
+        )
+    };
+    let bucket = scripted(
+        b"</Delete>",
+        vec![response("NoSuchKey"), response("AccessDenied")],
+    );
+    bucket.delete(vec![key.clone()]).await.unwrap();
+    let error = bucket.delete(vec![key]).await.unwrap_err();
+    assert_eq!(error.failure, Failure::Unavailable);
+}
+
+#[tokio::test]
+async fn a_swap_is_sent_again_when_the_store_closes_its_connection() {
+    let written = "HTTP/1.1 200 OK\r\nETag: \"1\"\r\nContent-Length: 0\r\n\r\n";
+    let bucket = scripted(b"body\n", vec![String::new(), written.to_owned()]);
     let version = bucket
         .swap("key", Bytes::from_static(b"body\n"), None)
         .await

@@ -258,6 +258,32 @@ mod tests {
     }
 
     #[test]
+    fn a_compacted_tiered_topic_keeps_an_hour_locally_and_never_more_than_its_compaction_lag() {
+        let local_ms = |more: &[(&str, &str)]| {
+            let node = NodeConfig::from_properties(testkit::settings(&[])).unwrap();
+            let settings = more.iter().chain(&[("cleanup.policy", "compact")]);
+            let settings: Settings = settings
+                .map(|(name, text)| ((*name).into(), (*text).into()))
+                .collect();
+            let tier = Tier {
+                location: "t.1".into(),
+                generation: 1,
+                term: 0,
+                is_read_replica: false,
+            };
+            let config =
+                TopicConfig::tiered(&Layers::of_topic(&Image::default(), &node, &settings), Some(tier));
+            config.log.tier.unwrap().local_retention_ms
+        };
+        assert_eq!(local_ms(&[]), Some(3_600_000));
+        assert_eq!(local_ms(&[("local.retention.ms", "9000000")]), Some(9_000_000));
+        assert_eq!(
+            local_ms(&[("local.retention.ms", "9000"), ("max.compaction.lag.ms", "500")]),
+            Some(500)
+        );
+    }
+
+    #[test]
     fn segments_that_an_older_release_was_told_to_keep_tiny_are_as_small_as_can_be() {
         assert_eq!(
             config(&[], &[("segment.bytes", "4096")]).log.segment_bytes,

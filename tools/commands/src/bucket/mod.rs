@@ -188,6 +188,9 @@ impl PlanArgs {
             output::either(format, page, plan)?;
         }
         if !self.dry_run && !self.yes && io::stdin().is_terminal() && io::stderr().is_terminal() {
+            if format == Format::Json {
+                page.lines().for_each(progress);
+            }
             anyhow::ensure!(crate::confirm::ask("restore?")?, "nothing was restored");
         }
         Ok(!self.dry_run)
