@@ -21,11 +21,38 @@ pub(crate) fn properties(minio: &Minio) -> String {
 }
 
 pub(crate) fn enable(cluster: &Cluster, topic: &str) -> Result<()> {
-    let command = format!("topic alter {topic} -c remote.storage.enable=true");
+    alter(cluster, topic, "remote.storage.enable=true")
+}
+
+/// Ends local retention, so that the replicas have records to compare.
+pub(crate) fn keep_locally(cluster: &Cluster, topic: &str) -> Result<()> {
+    alter(cluster, topic, "local.retention.ms=86400000")
+}
+
+fn alter(cluster: &Cluster, topic: &str, setting: &str) -> Result<()> {
+    let command = format!("topic alter {topic} -c {setting}");
     retry(Duration::from_secs(30), Duration::from_millis(200), || {
         cluster.command(&command).printed()
     })
     .map(drop)
+}
+
+/// Waits until each partition that has records has its first ones only in the bucket, so that a full read needs the bucket.
+pub(crate) fn wait_until_offloaded(cluster: &Cluster, topic: &str) -> Result<()> {
+    let offsets = |time: &str| {
+        cluster
+            .command(&format!("kafka-get-offsets --topic {topic} --time {time}"))
+            .printed()
+    };
+    retry(Duration::from_secs(60), Duration::from_secs(1), || {
+        let (starts, ends) = (offsets("earliest-local")?, offsets("latest")?);
+        let zeros = |offsets: &str| offsets.lines().filter(|line| line.ends_with(":0")).count();
+        ensure!(
+            starts.lines().count() == ends.lines().count() && zeros(&starts) == zeros(&ends),
+            "not offloaded: {starts}"
+        );
+        Ok(())
+    })
 }
 
 /// Kills or pauses the bucket, and says which.

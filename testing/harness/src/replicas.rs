@@ -16,7 +16,9 @@ pub fn compare(folders: &[PathBuf]) -> Result<Vec<Broken>> {
 
 /// The same for logs whose starts differ, because each broker applies local retention in its own time.
 pub fn compare_ends(folders: &[PathBuf]) -> Result<Vec<Broken>> {
-    compare_by(folders, |one, other| one.ends_with(other) || other.ends_with(one))
+    compare_by(folders, |one, other| {
+        one.is_empty() == other.is_empty() && (one.ends_with(other) || other.ends_with(one))
+    })
 }
 
 fn compare_by(folders: &[PathBuf], is_same: fn(&[u8], &[u8]) -> bool) -> Result<Vec<Broken>> {

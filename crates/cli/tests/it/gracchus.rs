@@ -193,6 +193,12 @@ impl Dev {
         kilobytes.parse::<usize>().unwrap() / 1024
     }
 
+    pub(crate) fn has_thread(&self, prefix: &str) -> bool {
+        let threads = std::fs::read_dir(format!("/proc/{}/task", self.child.id())).unwrap();
+        let mut names = threads.flat_map(|it| std::fs::read_to_string(it?.path().join("comm")));
+        names.any(|name| name.starts_with(prefix))
+    }
+
     /// Lets the broker have so many files open more than it has now.
     pub(crate) fn leave_descriptors(&self, more: usize) {
         let id = self.child.id();
@@ -234,6 +240,11 @@ impl Dev {
         let code = self.child.wait().unwrap().code().unwrap_or(-1);
         let folder = std::mem::replace(&mut self.folder, tempfile::tempdir().unwrap());
         (code, folder)
+    }
+
+    /// Sends SIGKILL, and returns its directory.
+    pub(crate) fn kill(mut self) -> TempDir {
+        std::mem::replace(&mut self.folder, tempfile::tempdir().unwrap())
     }
 }
 

@@ -10,7 +10,7 @@ use crate::gracchus::{Dev, Done, run, run_connected};
 use crate::growing::until;
 use crate::share_groups::words;
 use crate::three_nodes::Cluster;
-use crate::web::ask;
+use crate::web::{ask, ask_for_text};
 
 /// Segments of some 70 records, none of which stays local once it is uploaded.
 const TIERED: &str =
@@ -56,6 +56,13 @@ impl Shell {
         printed.trim().rsplit(':').next().unwrap().parse().unwrap_or(-1)
     }
 
+    fn upload_lag(&self, topic: &str) -> u64 {
+        let described = json(self.run(&format!("topic describe {topic} -o json")));
+        described[0]["partitions"][0]["upload_lag_bytes"]
+            .as_u64()
+            .unwrap()
+    }
+
     /// Waits until the records up to an offset are only in the bucket.
     fn offloaded(&self, topic: &str, offset: i64) {
         until(|| self.offset(topic, "earliest-local") > offset);
@@ -76,6 +83,11 @@ fn three_nodes_on_minio_outlast_an_outage_and_a_new_cluster_is_restored_from_the
     );
     let old = Cluster::start(&settings);
     let shell = Shell(old.addresses[2].clone());
+    run(
+        &["bucket", "check", "--node-config", &old.path(1, "properties")],
+        "",
+    )
+    .ok();
     let configs = TIERED.replace("-c", "--config");
     shell
         .run(&format!(
@@ -101,6 +113,7 @@ fn three_nodes_on_minio_outlast_an_outage_and_a_new_cluster_is_restored_from_the
         shell.run("cluster health").out.contains("Connection refused")
             && old.has_logged("tiered storage failed")
     });
+    assert!(shell.upload_lag("t") > 0);
     minio.resume().unwrap();
     old.launch(1);
     shell.offloaded("t", 700);
@@ -144,7 +157,11 @@ fn check_restore(old: Cluster, settings: &str) {
         "a dry run changes nothing"
     );
     drop(old);
-    shell.run(&restore).ok();
+    let restored = shell.run(&restore);
+    assert!(
+        restored.code == 0 && restored.err.contains("plain"),
+        "{restored:?}"
+    );
     let end = shell.offset("t", "latest");
     assert!((700..800).contains(&end));
     shell.produce("t", end..900);
@@ -159,6 +176,7 @@ fn check_restore(old: Cluster, settings: &str) {
         ("user list", "alice"),
         ("acl list", "secret"),
         ("quota list", "4321"),
+        ("config describe --all-brokers", "0.25"),
     ] {
         assert!(shell.run(line).ok().contains(expected), "{line}");
     }
@@ -207,9 +225,11 @@ fn a_restart_keeps_the_start_and_a_broker_without_its_bucket_does_not_start() {
         0,
         "no topic is tiered yet"
     );
+    assert!(!node.has_thread("remote-"));
     shell.run(&format!("topic create t -p 1 {TIERED}")).ok();
     shell.produce("t", 0..400);
     shell.offloaded("t", 300);
+    assert!(node.has_thread("remote-"));
     shell.run("records delete t:0 --before 150").ok();
     let (_, data) = node.stop();
     let dir = data.path().join("data");
@@ -245,6 +265,114 @@ fn a_restart_keeps_the_start_and_a_broker_without_its_bucket_does_not_start() {
         .ok();
     until(|| pieces(bucket.path()).is_empty());
     assert_eq!(shell.offset("t", "earliest"), shell.offset("t", "earliest-local"));
+}
+
+#[test]
+fn quotas_delay_uploads_and_reads_and_the_metrics_show_both() {
+    let (bucket, address) = (tempfile::tempdir().unwrap(), testkit::free_address().to_string());
+    let (_node, shell) = dev(
+        bucket.path(),
+        &["--override", &format!("http.listener={address}")],
+    );
+    let page = || ask_for_text(&address, "GET /metrics", "", "").1;
+    let is_positive = |sample: &str| {
+        let page = page();
+        let value = page.lines().find_map(|line| {
+            line.split_once(&format!("{sample} "))
+                .filter(|_| !line.starts_with('#'))
+        });
+        value.is_some_and(|(_, value)| value.parse::<f64>().unwrap() > 0.0)
+    };
+    let limit = |direction: &str, rate: u64| {
+        shell
+            .run(&format!(
+                "config set --all-brokers remote.log.manager.{direction}.max.bytes.per.second={rate}"
+            ))
+            .ok();
+    };
+    limit("copy", 1);
+    limit("fetch", 1);
+    shell.run(&format!("topic create t -p 1 {TIERED}")).ok();
+    shell.produce("t", 0..400);
+    until(|| is_positive("throttle_seconds_total{direction=\"copy\"}"));
+    assert!(shell.upload_lag("t") > 0 && shell.offset("t", "earliest-local") < 200);
+    assert!(is_positive("remotecopylagbytes{topic=\"t\"}"));
+    limit("copy", 1 << 30);
+    shell.offloaded("t", 300);
+    until(|| {
+        assert_eq!(shell.run("consume t --from-beginning --timeout 1").out, "");
+        is_positive("throttle_seconds_total{direction=\"fetch\"}")
+    });
+    limit("fetch", 1 << 30);
+    assert_eq!(shell.consume("t"), numbers(0..400));
+    for name in [
+        "logsizebytes",
+        "logmetadatacount",
+        "copybytes_total",
+        "fetchbytes_total",
+    ] {
+        assert!(is_positive(&format!("remote{name}{{topic=\"t\"}}")), "{name}");
+    }
+    let described = include_str!("../../../../docs/operations/metrics.md");
+    for family in page().lines().filter_map(|line| line.strip_prefix("# TYPE ")) {
+        let name = family.split(' ').next().unwrap();
+        assert!(
+            described.contains(&format!("`{name}`")),
+            "{name} is not documented"
+        );
+    }
+}
+
+#[test]
+fn a_store_that_fails_its_check_or_refuses_writes_is_named_and_nothing_local_is_deleted() {
+    let bucket = tempfile::tempdir().unwrap();
+    // Nothing can be written below a file.
+    let blocked = ["checks", "topics"].map(|name| bucket.path().join(name));
+    blocked.iter().for_each(|path| fs::write(path, "").unwrap());
+    let url = format!("file://{}", bucket.path().display());
+    let checked = run(&["bucket", "check", "--bucket", &url], "");
+    assert!(
+        checked.code == 1 && checked.err.contains("checks/"),
+        "{checked:?}"
+    );
+    let (_node, shell) = dev(bucket.path(), &[]);
+    shell.run(&format!("topic create t -p 1 {TIERED}")).ok();
+    for (path, end) in blocked.iter().zip([200, 400]) {
+        let name = format!("{}/", path.file_name().unwrap().display());
+        until(|| shell.run("cluster health").out.contains(&name));
+        shell.produce("t", end - 200..end);
+        assert_eq!(shell.consume("t"), numbers(0..end));
+        assert_eq!(shell.offset("t", "earliest-local"), 0);
+        fs::remove_file(path).unwrap();
+    }
+    shell.offloaded("t", 300);
+    until(|| shell.run("cluster health").code == 0);
+}
+
+#[test]
+fn a_sole_replica_that_may_have_lost_records_waits_for_the_bucket_unless_told_not_to() {
+    let dir = tempfile::tempdir().unwrap();
+    let bucket = dir.path().join("bucket");
+    let (node, shell) = dev(&bucket, &[]);
+    shell
+        .run(&format!("topic create t -p 1 {TIERED} -c durability=pagecache"))
+        .ok();
+    shell.produce("t", 0..200);
+    shell.offloaded("t", 100);
+    let data = node.kill();
+    fs::rename(&bucket, dir.path().join("away")).unwrap();
+    fs::write(&bucket, "").unwrap();
+    let (_node, shell) = dev_in(data, &bucket, &[]);
+    let briefly = "produce t -X delivery.timeout.ms=2000 -X request.timeout.ms=1000";
+    assert_ne!(shell.feed(briefly, "refused\n").code, 0);
+    shell
+        .run("topic alter t -c remote.unclean.recovery.wait=false")
+        .ok();
+    shell.produce("t", 200..210);
+    assert_eq!(
+        shell.run("consume t --offset 200 --until-end").ok(),
+        numbers(200..210)
+    );
 }
 
 #[test]

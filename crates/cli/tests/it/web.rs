@@ -9,6 +9,11 @@ use crate::gracchus::{Dev, begin, run, terminate};
 
 /// The status and the JSON of an answer. `headers` are whole lines.
 pub(crate) fn ask(url: &str, request: &str, headers: &str, body: &str) -> (u16, Value) {
+    let (status, body) = ask_for_text(url, request, headers, body);
+    (status, serde_json::from_str(&body).unwrap_or_default())
+}
+
+pub(crate) fn ask_for_text(url: &str, request: &str, headers: &str, body: &str) -> (u16, String) {
     let mut socket = TcpStream::connect(url.trim_start_matches("http://")).unwrap();
     let head = format!(
         "Content-Type: application/json\r\nContent-Length: {}\r\n",
@@ -19,10 +24,7 @@ pub(crate) fn ask(url: &str, request: &str, headers: &str, body: &str) -> (u16, 
     socket.read_to_end(&mut answer).unwrap();
     let answer = String::from_utf8_lossy(&answer);
     let (head, body) = answer.split_once("\r\n\r\n").unwrap();
-    (
-        head[9..12].parse().unwrap(),
-        serde_json::from_str(body).unwrap_or_default(),
-    )
+    (head[9..12].parse().unwrap(), body.to_owned())
 }
 
 fn url_in(line: &str) -> &str {

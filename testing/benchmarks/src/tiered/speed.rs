@@ -13,38 +13,91 @@ use super::{Bench, RECORD_BYTES, median, memory, number};
 
 const BYTES_PER_SECOND: u64 = 100_000_000;
 const SECONDS: u64 = 10;
+const UNLIMITED_BYTES: u64 = 2_000_000_000;
 const BATCHES: &str = "-X batch.size=500000";
 /// How much a cold consumer reads.
 const COLD_BYTES: u64 = 2_000_000_000;
 
-/// Produces at 100 MB/s to topics with and without tiering, in turn.
+/// Produces to topics with and without tiering, in turn: at 100 MB/s for the latency, then without a limit for the throughput.
 pub(super) fn upload(bench: &Bench) -> Result<()> {
-    let (mut rates, mut p99s) = ([Vec::new(), Vec::new()], [Vec::new(), Vec::new()]);
-    for round in 0..6 {
-        let (topic, is_tiered) = (format!("upload-{round}"), round % 2 == 1);
-        bench.run(&format!(
-            "topic create {topic} -p 3 -r 1 -c segment.bytes=33554432 -c remote.storage.enable={is_tiered}"
-        ))?;
-        let rate = format!("{BATCHES} -r {}", BYTES_PER_SECOND / RECORD_BYTES);
-        // Until uploads run.
-        bench.produce(&topic, 2 * BYTES_PER_SECOND, &rate)?;
-        let result = bench.produce(&topic, SECONDS * BYTES_PER_SECOND, &rate)?;
-        rates[round % 2].push(number(&result["bytes_per_second"])? / 1e6);
-        p99s[round % 2].push(number(&result["latency_ms"]["p99"])?);
-        if is_tiered {
-            let started = Instant::now();
-            bench.wait_for_uploads(&topic)?;
-            println!("uploads ended {:.1?} after the producer", started.elapsed());
-        }
+    let quota = format!(
+        "remote.log.manager.copy.max.bytes.per.second={}",
+        BYTES_PER_SECOND * 105 / 100
+    );
+    bench.run(&format!("config set --all-brokers {quota}"))?;
+    let mut rounds = [Vec::new(), Vec::new()];
+    for number in 0..6 {
+        let round = UploadRound::run(bench, &format!("upload-{number}"), number % 2 == 1)?;
+        println!("{round:.1?}");
+        rounds[number % 2].push(round);
     }
-    println!("p99 without and with uploads: {p99s:.1?}");
-    let ([plain, tiered], [plain_p99, tiered_p99]) = (rates.map(median), p99s.map(median));
+    let medians =
+        |of: fn(&UploadRound) -> f64| rounds.each_ref().map(|it| median(it.iter().map(of).collect()));
+    let ([plain_p99, p99], [plain, rate]) = (medians(|it| it.p99_ms), medians(|it| it.unlimited_rate));
+    let [[_, uploaded], [_, uploaded_unlimited]] =
+        [medians(|it| it.upload_rates[0]), medians(|it| it.upload_rates[1])];
     println!(
-        "\tupload: {tiered:.0} MB/s against {plain:.0} without, ratio {:.2}; p99 {tiered_p99:.1} ms against {plain_p99:.1}, ratio {:.2}",
-        tiered / plain,
-        tiered_p99 / plain_p99
+        "\tupload at {uploaded:.0} MB/s: p99 {p99:.1} ms against {plain_p99:.1} without, ratio {:.2}",
+        p99 / plain_p99
+    );
+    println!(
+        "\tupload at {uploaded_unlimited:.0} MB/s: unlimited producer {rate:.0} MB/s against {plain:.0} without, ratio {:.2}",
+        rate / plain
+    );
+    ensure!(
+        uploaded * 1e6 >= BYTES_PER_SECOND as f64 * 0.9,
+        "uploads fell behind the producer"
     );
     Ok(())
+}
+
+/// Rates are in MB/s.
+#[derive(Debug)]
+struct UploadRound {
+    p99_ms: f64,
+    unlimited_rate: f64,
+    /// Beside the limited producer, and beside the unlimited one.
+    upload_rates: [f64; 2],
+}
+
+impl UploadRound {
+    fn run(bench: &Bench, topic: &str, is_tiered: bool) -> Result<UploadRound> {
+        let configs = format!("--config segment.bytes=33554432 --config remote.storage.enable={is_tiered}");
+        bench.run(&format!(
+            "kafka-topics --create --topic {topic} --replica-assignment 1,1,1 {configs}"
+        ))?;
+        let uploaded = || {
+            let described = bench.json(&format!("topic describe {topic}"))?;
+            let partitions = described[0]["partitions"].as_array().context("no partitions")?;
+            anyhow::Ok(
+                partitions
+                    .iter()
+                    .filter_map(|it| it["remote_bytes"].as_f64())
+                    .sum::<f64>(),
+            )
+        };
+        let produce = |bytes: u64, flags: &str| {
+            let (before, started) = (uploaded()?, Instant::now());
+            let result = bench.produce(topic, bytes, flags)?;
+            anyhow::Ok((
+                result,
+                (uploaded()? - before) / 1e6 / started.elapsed().as_secs_f64(),
+            ))
+        };
+        let limited = format!("{BATCHES} -r {}", BYTES_PER_SECOND / RECORD_BYTES);
+        // Until uploads run.
+        produce(3 * BYTES_PER_SECOND, &limited)?;
+        let (steady, beside_steady) = produce(SECONDS * BYTES_PER_SECOND, &limited)?;
+        let (unlimited, beside_unlimited) = produce(UNLIMITED_BYTES, BATCHES)?;
+        bench.run(&format!("topic delete {topic}"))?;
+        // The next round begins after the files and objects are deleted.
+        std::thread::sleep(Duration::from_secs(5));
+        Ok(UploadRound {
+            p99_ms: number(&steady["latency_ms"]["p99"])?,
+            unlimited_rate: number(&unlimited["bytes_per_second"])? / 1e6,
+            upload_rates: [beside_steady, beside_unlimited],
+        })
+    }
 }
 
 pub(super) fn reads(bench: &Bench, gigabytes: u64) -> Result<bool> {

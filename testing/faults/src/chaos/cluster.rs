@@ -317,7 +317,7 @@ impl Cluster {
 
     /// Starts the nodes that do not run, and waits until all serve. Tells of those that do not; who has damaged files may refuse
     /// them, which neither a panic nor a start without an end is, and gets an empty disk.
-    fn start_missing(&mut self) -> Result<Vec<Broken>> {
+    pub(crate) fn start_missing(&mut self) -> Result<Vec<Broken>> {
         self.launch_missing()?;
         let mut broken = Vec::new();
         let damaged = std::mem::take(&mut self.damaged);

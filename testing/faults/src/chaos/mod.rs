@@ -195,6 +195,24 @@ struct Job<'c> {
     shared: &'c Mutex<Shared>,
 }
 
+/// Long enough for the reader to start, and for one request to the bucket to time out.
+const READ_IN_OUTAGE: Duration = Duration::from_secs(9);
+
+/// Checks that writes go on without the bucket, and that a consumer which starts during the outage skips nothing. Ends the outage.
+fn read_through_outage(cluster: &mut Cluster, load: &mut Load) -> Result<Vec<Broken>> {
+    let mut broken = cluster.start_missing()?;
+    broken.extend(wait_for_writes(load)?);
+    let held = std::thread::scope(|scope| {
+        let bootstrap = cluster.nodes.bootstrap();
+        let reading = scope.spawn(move || harness::load::held(&bootstrap, &TOPICS));
+        std::thread::sleep(READ_IN_OUTAGE);
+        broken.extend(cluster.mend()?);
+        reading.join().ok().context("the reader panicked")?
+    })?;
+    broken.extend(load.told.judge(&held));
+    Ok(broken)
+}
+
 impl Job<'_> {
     fn shared(&self) -> MutexGuard<'_, Shared> {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
@@ -229,8 +247,10 @@ impl Job<'_> {
         if let Some(stuck) = wait_for_writes(&mut load)? {
             bail!("a new cluster does not serve: {stuck}");
         }
-        for topic in TOPICS.iter().filter(|_| storage == Storage::Tiered) {
-            tiered::enable(&cluster.nodes, topic.split(':').next().unwrap_or(topic))?;
+        let names = TOPICS.iter().filter_map(|topic| topic.split(':').next());
+        let tiered_topics = Vec::from_iter(names.filter(|_| storage == Storage::Tiered));
+        for topic in &tiered_topics {
+            tiered::enable(&cluster.nodes, topic)?;
         }
         for &kind in kinds {
             if !self.round(kind, &mut cluster, &mut load)? {
@@ -238,6 +258,13 @@ impl Job<'_> {
             }
         }
         let before = load.told.acknowledged();
+        for topic in &tiered_topics {
+            tiered::wait_until_offloaded(&cluster.nodes, topic)?;
+            tiered::keep_locally(&cluster.nodes, topic)?;
+        }
+        if let Some(stuck) = wait_for_writes(&mut load)? {
+            bail!("the cluster does not serve at the end: {stuck}");
+        }
         load.finish()?;
         let held = load.held()?;
         let mut broken = load.told.judge(&held);
@@ -291,12 +318,11 @@ impl Job<'_> {
         std::thread::sleep(lasts - busy);
         let mended_ms = now_ms();
         let alive = Vec::from_iter((0..NODES).filter(|number| cluster.is_running(*number)));
-        // Writes go on without the bucket.
-        let stuck = (kind == Kind::Bucket)
-            .then(|| wait_for_writes(load))
-            .transpose()?;
-        let mut broken = cluster.mend()?;
-        broken.extend(stuck.flatten());
+
+        let mut broken = match kind {
+            Kind::Bucket => read_through_outage(cluster, load)?,
+            _ => cluster.mend()?,
+        };
         broken.extend(wait_for_writes(load)?);
         broken.extend(match load.held() {
             Ok(held) => load.told.judge(&held),

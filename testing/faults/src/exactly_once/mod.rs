@@ -124,6 +124,9 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     campaign.hear()?;
     campaign.cluster.wait_until_healthy()?;
     if options.tiered {
+        for name in campaign.all.iter().map(|it| it.application.name()) {
+            tiered::wait_until_offloaded(&campaign.cluster, &format!("{name}-out"))?;
+        }
         let bytes = tiered::check_bucket(&campaign.cluster, 2 * campaign.all.len())?;
         println!("\t{bytes} bytes in the bucket, and no orphan");
     } else {
