@@ -171,11 +171,13 @@ impl Witness {
 
     /// The remote part that a replica counts on, unless that was purged.
     fn remote_of(&self, hosted: &Hosted) -> Option<&Remote> {
-        let mut own = self
+        let own = self
             .remotes
             .values()
             .filter(|it| (it.key.topic_id, it.key.topic_partition.partition) == hosted.key);
-        let remote = own.find(|it| hosted.replica.has_tier_generation(it.generation))?;
+        // A node may restart with the metadata of an earlier generation, whose purge has not reached the manifest yet.
+        let newest = own.max_by_key(|it| it.generation);
+        let remote = newest.filter(|it| hosted.replica.has_tier_generation(it.generation))?;
         Some(remote).filter(|it| it.manifest.as_ref().is_none_or(|it| !it.is_deleted()))
     }
 
