@@ -56,12 +56,12 @@ pub fn truncate(
     let announced = replica.with(|replica, _| match truncation {
         _ if !replica.is_as_asked(asked) => Err(CutRefused::Overtaken),
         Truncation::To(offset) => replica.announce_cut(offset),
-        Truncation::RestartAt(offset) => replica.announce_cut(replica.log().log_start_offset().min(offset)),
         Truncation::Resume(generation, _) if !replica.has_tier_generation(generation) => {
             Err(CutRefused::OtherTier)
         }
-        Truncation::Resume(_, state) => {
-            replica.announce_cut(replica.log().log_start_offset().min(state.offset))
+        // A crash may leave a tiered log empty at its remote start, so no checkpoint may stay above that.
+        Truncation::RestartAt(offset) | Truncation::Resume(_, &RemoteState { offset, .. }) => {
+            replica.announce_cut(replica.log().earliest_offset().min(offset))
         }
     });
     let announced = announced.ok_or(CutRefused::Offline)??;
