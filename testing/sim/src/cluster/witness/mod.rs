@@ -57,6 +57,8 @@ struct Seen {
     /// The epoch in which it led until this event, and may still have committed records.
     deposed: Option<LeaderEpoch>,
     high_watermark: Offset,
+    /// It led, but served nobody yet.
+    is_recovering: bool,
     /// Where it started for clients, and locally.
     log_starts: (Offset, Offset),
     generation: Option<i64>,
@@ -241,6 +243,7 @@ impl Witness {
             );
             let is_same = before.leads == hosted.replica.leader_epoch()
                 && before.high_watermark == hosted.replica.high_watermark()
+                && before.is_recovering == hosted.replica.is_recovering()
                 && (before.leads.is_none() || before.had_all_after == Some(self.changes));
             if !is_same {
                 *before = self.look_at(process, (tp, hosted), *before)?;
@@ -294,6 +297,7 @@ impl Witness {
             leads: hosted.replica.leader_epoch(),
             deposed: before.leads.filter(|_| !hosted.replica.is_leader()),
             high_watermark: hosted.replica.high_watermark(),
+            is_recovering: hosted.replica.is_recovering(),
             ..before
         };
         if now.high_watermark < before.high_watermark {
@@ -309,7 +313,10 @@ impl Witness {
             );
         }
         must!(
-            is_new_leader || now.leads.is_none() || now.high_watermark >= before.high_watermark,
+            is_new_leader
+                || before.is_recovering
+                || now.leads.is_none()
+                || now.high_watermark >= before.high_watermark,
             "the watermark of {tp} went back from {} to {} at {process:?}",
             before.high_watermark,
             now.high_watermark

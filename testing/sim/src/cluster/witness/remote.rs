@@ -28,6 +28,8 @@ pub(super) struct Remote {
     generation: i64,
     dir: PartitionDir,
     manifest: Option<Manifest>,
+    /// Its end offset, which a purge does not reset.
+    reached: Offset,
     /// The keys of the pieces that it names.
     pieces: BTreeSet<String>,
     is_compacted: bool,
@@ -58,6 +60,7 @@ impl Witness {
                         generation: tier.generation,
                         dir,
                         manifest: None,
+                        reached: Offset::ZERO,
                         pieces: BTreeSet::new(),
                         is_compacted: compacted.contains(&&**name),
                     });
@@ -111,7 +114,7 @@ impl Witness {
         let mut reached = now.offsets().start;
         for segment in now.segments() {
             must!(
-                segment.offsets().start <= reached,
+                segment.offsets().start <= reached.max(self.deleted_before(remote)),
                 "the manifest of {dir} has a gap at offset {reached}"
             );
             reached = segment.offsets().end;
@@ -129,6 +132,7 @@ impl Witness {
                 .iter()
                 .flat_map(|it| it.keys(&remote.dir))
                 .collect();
+            remote.reached = remote.reached.max(now.offsets().end);
             remote.manifest = Some(now);
         }
         Ok(())
@@ -169,15 +173,23 @@ impl Witness {
         Ok(())
     }
 
+    /// How far a replica may have deleted before this generation: by its own retention, or because an earlier one had the records.
+    fn deleted_before(&self, remote: &Remote) -> Offset {
+        let is_earlier = |it: &&Remote| it.key == remote.key && it.generation < remote.generation;
+        let untiered = self
+            .untiered_starts
+            .get(&(remote.key.topic_id, remote.key.topic_partition.partition));
+        let earlier = self.remotes.values().filter(is_earlier).map(|it| it.reached);
+        earlier.chain(untiered.copied()).max().unwrap_or_default()
+    }
+
     /// The remote part that a replica counts on, unless that was purged.
     fn remote_of(&self, hosted: &Hosted) -> Option<&Remote> {
-        let own = self
+        let mut own = self
             .remotes
             .values()
             .filter(|it| (it.key.topic_id, it.key.topic_partition.partition) == hosted.key);
-        // A node may restart with the metadata of an earlier generation, whose purge has not reached the manifest yet.
-        let newest = own.max_by_key(|it| it.generation);
-        let remote = newest.filter(|it| hosted.replica.has_tier_generation(it.generation))?;
+        let remote = own.find(|it| hosted.replica.has_tier_generation(it.generation))?;
         Some(remote).filter(|it| it.manifest.as_ref().is_none_or(|it| !it.is_deleted()))
     }
 
@@ -192,8 +204,7 @@ impl Witness {
             .manifest
             .as_ref()
             .map_or(Offset::ZERO..Offset::ZERO, Manifest::offsets);
-        // Before a topic is tiered, each replica applies retention by itself.
-        let deleted = self.untiered_starts.get(&hosted.key).copied().unwrap_or_default();
+        let deleted = self.deleted_before(remote);
         must!(
             local <= covered.end.max(deleted) && earliest <= covered.start.max(deleted),
             "{process:?} has {tp} from offset {earliest}, locally from {local}, where the bucket has {covered:?}"
@@ -253,7 +264,13 @@ impl Witness {
             match key.rsplit_once('/').map_or("", |(_, name)| name) {
                 "manifest" => false,
                 page if page.ends_with(".page") => !unreferenced(manifest, vec![page.to_owned()]).is_empty(),
-                _ => !remote.pieces.contains(key),
+                _ if remote.pieces.contains(key) => false,
+                // The sweep spares what lies in a gap.
+                piece => {
+                    let base = Offset(piece.get(..20).and_then(|it| it.parse().ok()).unwrap_or(0));
+                    let is_covered = manifest.segments().iter().any(|it| it.offsets().contains(&base));
+                    is_covered || !(manifest.offsets().start..self.deleted_before(remote)).contains(&base)
+                }
             }
         })
     }
