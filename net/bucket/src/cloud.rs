@@ -10,6 +10,7 @@ use object_store::path::Path;
 use object_store::{Error, GetOptions, GetRange, ObjectStore, PutMode, UpdateVersion};
 use tiering::{Bucket, BucketError, Failure, OBJECT_BYTES_MAX, Pending, Request, Response, Version};
 
+use crate::buffer::Buffer;
 use crate::config::{Cloud, ConfigError};
 use crate::credentials::{Environment, build};
 
@@ -110,18 +111,22 @@ impl CloudBucket {
         };
         // An exact allocation, which is what the cache has reserved. A slice could pin a larger network buffer.
         let length = usize::try_from(found.range.end - found.range.start).unwrap_or(0);
-        let (mut body, mut chunks) = (Vec::with_capacity(length), found.into_stream());
+        let (mut body, mut chunks) = (Buffer::zeroed(length), found.into_stream());
+        let mut rest = body.bytes_mut();
         while let Some(chunk) = chunks.next().await {
-            body.extend_from_slice(&chunk.map_err(classify)?);
-            if body.len() > length {
-                return Err((
+            let chunk = chunk.map_err(classify)?;
+            let too_long = || {
+                (
                     Failure::Unavailable,
                     "the response is longer than announced".to_owned(),
-                ));
-            }
+                )
+            };
+            rest.split_off_mut(..chunk.len())
+                .ok_or_else(too_long)?
+                .copy_from_slice(&chunk);
         }
-        match body.len() == length {
-            true => Ok(Response::Object(body.into(), version)),
+        match rest.is_empty() {
+            true => Ok(Response::Object(body.freeze(), version)),
             false => Err((Failure::Unavailable, "the response is incomplete".to_owned())),
         }
     }

@@ -12,6 +12,8 @@ use ring::digest::{SHA256, digest};
 use tiering::{Bucket, BucketError, Failure, OBJECT_BYTES_MAX, Pending, Request, Response, Version};
 use tokio::sync::Semaphore;
 
+use crate::buffer::Buffer;
+
 /// Locked for each swap.
 const LOCK: &str = ".lock";
 /// The directory in which objects are written before they get their names.
@@ -142,10 +144,11 @@ impl Directory {
                 format!("the file has an unexpected size of {size} bytes"),
             ));
         }
-        let mut body = vec![0; usize::try_from(end.saturating_sub(start)).unwrap_or(0)];
-        file.read_exact_at(&mut body, start).map_err(unavailable)?;
+        let mut body = Buffer::zeroed(usize::try_from(end.saturating_sub(start)).unwrap_or(0));
+        file.read_exact_at(body.bytes_mut(), start).map_err(unavailable)?;
+        let body = body.freeze();
         let version = range.map_or_else(|| version(&body), |_| Version::default());
-        Ok(Response::Object(body.into(), version))
+        Ok(Response::Object(body, version))
     }
 
     fn list(&self, dir: &str, is_wanted: fn(&fs::FileType) -> bool) -> io::Result<Response> {

@@ -2,6 +2,7 @@
 //!
 //! The futures need a Tokio runtime with I/O and time.
 
+mod buffer;
 mod cloud;
 mod config;
 mod credentials;
