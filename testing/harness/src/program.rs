@@ -35,7 +35,9 @@ impl Printed for Command {
 /// A command of the `gracchus` CLI against the brokers in `bootstrap`. `arguments` is split at spaces.
 pub fn cli(binary: &Path, bootstrap: &str, arguments: &str) -> Command {
     let mut command = Command::new(binary);
-    command.args(arguments.split(' ')).args(["-b", bootstrap]);
+    command
+        .args(arguments.split(' '))
+        .args(["--bootstrap-server", bootstrap]);
     command
 }
 
