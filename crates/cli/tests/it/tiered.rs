@@ -569,6 +569,65 @@ fn a_restore_has_the_committed_schemas_and_reports_a_topic_that_it_cannot_read()
 }
 
 #[test]
+fn a_missing_manifest_segment_or_directory_is_named_before_anything_is_restored() {
+    let bucket = tempfile::tempdir().unwrap();
+    let (old, shell) = dev(bucket.path(), &[]);
+    for topic in ["a", "b"] {
+        shell.run(&format!("topic create {topic} -p 1 {TIERED}")).ok();
+        shell.produce(topic, 0..200);
+        shell.offloaded(topic, 100);
+    }
+    drop(old);
+    let url = format!("file://{}", bucket.path().display());
+    let file = tempfile::NamedTempFile::new().unwrap();
+    fs::write(&file, format!("remote.log.storage.url={url}")).unwrap();
+    let list = || {
+        run(
+            &[
+                "bucket",
+                "list",
+                "-o",
+                "json",
+                "--node-config",
+                file.path().to_str().unwrap(),
+            ],
+            "",
+        )
+    };
+    let rows = json(list());
+    let dir = |row: usize| {
+        bucket
+            .path()
+            .join(format!("topics/{}/0", rows[row]["location"].as_str().unwrap()))
+    };
+    fs::remove_file(dir(0).join("manifest")).unwrap();
+    let piece = pieces(&dir(1)).remove(0);
+    fs::remove_file(&piece).unwrap();
+    let listed = list();
+    assert!(
+        listed.code == 1 && listed.out.contains(r#""topic":"b""#),
+        "{listed:?}"
+    );
+    assert!(listed.err.contains(piece.file_name().unwrap().to_str().unwrap()));
+    let (_new, shell) = dev(bucket.path(), &[]);
+    let restore = format!("topic restore a --bucket {url}");
+    assert!(
+        shell
+            .run(&restore)
+            .err
+            .contains("0/manifest is corrupt: it does not exist")
+    );
+    assert!(
+        shell
+            .run(&format!("{restore}/typo"))
+            .err
+            .contains("cannot open the directory")
+    );
+    fs::remove_dir_all(dir(0)).unwrap();
+    shell.run(&restore).ok();
+}
+
+#[test]
 fn attaching_data_of_the_bucket_needs_alter_on_the_cluster() {
     let bucket = tempfile::tempdir().unwrap();
     let authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer";

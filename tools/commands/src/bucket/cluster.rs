@@ -81,7 +81,7 @@ async fn choose(bucket: &dyn Bucket, from: Option<&String>, own: &str) -> anyhow
     all.retain(|id| id != own && from.is_none_or(|from| from == id));
     anyhow::ensure!(
         all.len() < 2,
-        "the bucket has backups of several clusters; choose one with --from: {}",
+        "the bucket has backups of several clusters; choose one with --from: {}; `gracchus bucket list` shows their topics",
         all.join(", ")
     );
     all.pop()
@@ -182,7 +182,7 @@ impl Backup {
                     .tier(&name)
                     .is_some_and(|it| it.term < remote.descriptor.term);
             let problem = match loaded {
-                Err(error) => Some(format!("{error:#}")),
+                Err(error) => Some(error.root_cause().to_string()),
                 Ok(()) if exists => None,
                 Ok(()) if is_taken && !is_read_replica => Some(format!(
                     "cluster {owner} has restored it; `gracchus topic restore` takes it over"

@@ -17,11 +17,11 @@ use client::{Client, CreateMode, NewTopic};
 use gracchus_terminal::failure::Usage;
 use gracchus_terminal::output::{self, Format};
 use serde_json::json;
-use tiering::Bucket;
 use tiering::check::Check;
+use tiering::{Bucket, TierError};
 
 use crate::connect::key_value;
-use crate::node_config::node_config;
+use crate::node_config;
 pub use cluster::RestoreClusterArgs;
 pub(crate) use cluster::run as restore_cluster;
 use remote_topic::RemoteTopic;
@@ -75,10 +75,14 @@ pub(crate) struct BucketArgs {
 impl BucketArgs {
     fn open(&self) -> anyhow::Result<(Arc<dyn Bucket>, BucketConfig)> {
         const PREFIX: &str = "remote.log.storage.";
-        let mut given = match &self.node_config {
-            Some(file) => node_config(file, &[])?.properties,
-            None => BTreeMap::new(),
-        };
+        let mut given = BTreeMap::new();
+        if let Some(file) = &self.node_config {
+            let node = node_config::given(file, &[])?;
+            given.extend(
+                KEYS.iter()
+                    .filter_map(|key| Some((key.to_string(), node.get(key)?.to_owned()))),
+            );
+        }
         for (name, value) in &self.bucket_config {
             let key = format!("{PREFIX}{}", name.trim_start_matches(PREFIX));
             if !KEYS.contains(&key.as_str()) {
@@ -98,6 +102,10 @@ impl BucketArgs {
                 "no bucket: the configuration has no {PREFIX}url; use --bucket"
             ))
         })?;
+        // A mistyped path, or a share that is not mounted, must not pass for an empty bucket.
+        if let Some(path) = config.to_string().strip_prefix("file://") {
+            std::fs::read_dir(path).with_context(|| format!("cannot open the directory {path}"))?;
+        }
         Ok((config.open().map_err(|error| Usage(error.to_string()))?, config))
     }
 }
@@ -140,15 +148,23 @@ async fn list(
     }: &ListArgs,
 ) -> anyhow::Result<()> {
     let ((bucket, url), mut rows) = (args.bucket.open()?, Vec::new());
+    let mut unreadable = 0;
     for mut topic in RemoteTopic::all(&*bucket).await.context(url.to_string())? {
-        topic.load(&*bucket).await?;
+        match topic.load(&*bucket).await {
+            Err(error) if matches!(error.downcast_ref(), Some(TierError::Corrupt { .. })) => {
+                progress(&format!("warning: {error:#}"));
+                unreadable += 1;
+                continue;
+            }
+            loaded => loaded?,
+        }
         let mut row = topic.row();
         if *orphans {
             row["orphans"] = json!(topic.count_orphans(&*bucket).await?);
         }
         rows.push(row);
     }
-    if rows.is_empty() && args.output == Format::Table {
+    if rows.is_empty() && unreadable == 0 && args.output == Format::Table {
         return output::line(&format!("no topics in {url}"));
     }
     let mut columns = vec![
@@ -161,7 +177,13 @@ async fn list(
         "location",
     ];
     columns.extend(orphans.then_some("orphans"));
-    output::listed(args.output, &columns, rows)
+    output::listed(args.output, &columns, rows)?;
+    anyhow::ensure!(
+        unreadable == 0,
+        "{} cannot be read",
+        model::counted(unreadable, "topic")
+    );
+    Ok(())
 }
 
 /// Flags that the restores share.

@@ -1,6 +1,6 @@
 //! A topic as the bucket has it, and how a cluster takes it over.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
@@ -18,6 +18,8 @@ use super::create;
 
 /// How many requests are sent to the bucket at a time.
 const AT_ONCE: usize = 16;
+/// How many missing objects of a partition are named.
+const MISSING_NAMED_MAX: usize = 3;
 /// The restored leader epochs start this far above the last known one, in case the old cluster still holds elections.
 const EPOCH_LEAP: i32 = 1_000;
 /// How long the restored partitions may take to be served.
@@ -78,16 +80,15 @@ impl RemoteTopic {
     /// Reads the manifests. Partitions may have been added since the descriptor was written.
     pub(super) async fn load(&mut self, bucket: &dyn Bucket) -> anyhow::Result<()> {
         let read = async |partition| {
-            let found = load_manifest(bucket, &PartitionDir::new(&self.location, partition), None).await?;
-            Ok::<_, TierError>(
-                found.map_or_else(RemotePartition::default, |(manifest, _)| RemotePartition {
-                    offsets: manifest.offsets().start.0..manifest.offsets().end.0,
-                    inherited_end: inherited_end(&manifest, self.descriptor.term),
-                    bytes: manifest.bytes(),
-                    newest_ms: manifest.segments().last().map(tiering::RemoteSegment::date),
-                    writer: manifest.writer(),
-                }),
-            )
+            let dir = PartitionDir::new(&self.location, partition);
+            let manifest = checked_manifest(bucket, &dir).await?;
+            Ok::<_, TierError>(RemotePartition {
+                offsets: manifest.offsets().start.0..manifest.offsets().end.0,
+                inherited_end: inherited_end(&manifest, self.descriptor.term),
+                bytes: manifest.bytes(),
+                newest_ms: manifest.segments().last().map(tiering::RemoteSegment::date),
+                writer: manifest.writer(),
+            })
         };
         let all = async {
             let count = self
@@ -266,6 +267,33 @@ impl RemoteTopic {
     pub(super) fn inherited_ends(&self) -> impl Iterator<Item = i64> {
         self.partitions.iter().map(|it| it.inherited_end)
     }
+}
+
+/// A partition's manifest, compared with its objects. A partition without any objects has an empty one.
+async fn checked_manifest(bucket: &dyn Bucket, dir: &PartitionDir) -> Result<Manifest, TierError> {
+    let found = load_manifest(bucket, dir, None).await?;
+    let listed = bucket.list_objects(dir.as_str()).await?;
+    let Some((manifest, _)) = found else {
+        return match unreferenced(&Manifest::default(), listed).len() {
+            0 => Ok(Manifest::default()),
+            count => Err(TierError::Corrupt {
+                key: dir.manifest(),
+                cause: format!("it does not exist, but {count} object(s) of its segments do"),
+            }),
+        };
+    };
+    let present: BTreeSet<String> = listed.iter().map(|name| dir.key(name)).collect();
+    let missing = manifest.segments().iter().filter_map(|segment| {
+        let key = segment.keys(dir).find(|key| !present.contains(key))?;
+        Some((key, segment.offsets()))
+    });
+    for (key, Range { start, end }) in missing.take(MISSING_NAMED_MAX) {
+        let last = end.0 - 1;
+        super::progress(&format!(
+            "warning: object {key} does not exist; consumers will stop between offsets {start} and {last}"
+        ));
+    }
+    Ok(manifest)
 }
 
 /// The settings of a topic without the throttles, which name the old cluster's brokers.
