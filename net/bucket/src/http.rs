@@ -26,6 +26,8 @@ use crate::config::{Cloud, ConfigError, Credentials, Provider, TRUST_STORE, wron
 const CONNECT_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(5);
 /// S3 closes an idle connection after about 20 seconds.
 const IDLE: std::time::Duration = std::time::Duration::from_secs(15);
+/// One size for all read buffers: the allocator keeps pages for each size that it has seen.
+const READ_BYTES: usize = 256 << 10;
 
 /// Serves every client that the library asks for from one connection pool.
 #[derive(Clone, Debug)]
@@ -62,6 +64,7 @@ impl Connector {
             builder
                 .pool_timer(TokioTimer::new())
                 .pool_idle_timeout(IDLE)
+                .http1_read_buf_exact_size(READ_BYTES)
                 .build(dialer),
         ))
     }
