@@ -42,6 +42,14 @@ fn dir_of(key: &str) -> &str {
     key.rsplit_once('/').map_or(key, |(dir, _)| dir)
 }
 
+fn is_tombstone(bucket: &MemoryBucket, key: &str) -> bool {
+    let ["topics", location, partition, "manifest"] = Vec::from_iter(key.split('/'))[..] else {
+        return false;
+    };
+    let dir = PartitionDir::new(location, partition.parse().unwrap_or(-1));
+    matches!(ready(load_manifest(bucket, &dir, None)), Ok(Some((manifest, _))) if manifest.is_deleted())
+}
+
 impl Witness {
     /// Notes whose directories the bucket has.
     pub(in super::super) fn learn_tiers(&mut self, image: &Image, compacted: &[&str]) {
@@ -185,11 +193,13 @@ impl Witness {
 
     /// The remote part that a replica counts on, unless that was purged.
     fn remote_of(&self, hosted: &Hosted) -> Option<&Remote> {
-        let mut own = self
+        let own = self
             .remotes
             .values()
             .filter(|it| (it.key.topic_id, it.key.topic_partition.partition) == hosted.key);
-        let remote = own.find(|it| hosted.replica.has_tier_generation(it.generation))?;
+        // A follower with stale metadata takes its start from a leader in a later generation.
+        let newest = own.max_by_key(|it| it.generation);
+        let remote = newest.filter(|it| hosted.replica.has_tier_generation(it.generation))?;
         Some(remote).filter(|it| it.manifest.as_ref().is_none_or(|it| !it.is_deleted()))
     }
 
@@ -259,7 +269,8 @@ impl Witness {
                 .get(dir_of(key))
                 .and_then(|it| Some((it, it.manifest.as_ref()?)))
             else {
-                return !key.ends_with("/topic");
+                // A partition may be created and deleted before the witness sees it.
+                return !key.ends_with("/topic") && !is_tombstone(bucket, key);
             };
             match key.rsplit_once('/').map_or("", |(_, name)| name) {
                 "manifest" => false,
