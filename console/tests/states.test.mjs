@@ -1,6 +1,6 @@
 // What a small and young cluster never shows. The node serves the pages; these answers are made up.
 import assert from "node:assert/strict";
-import { drive, look, onCluster, press, row } from "./drive.mjs";
+import { change, drive, look, onCluster, press, row } from "./drive.mjs";
 
 onCluster();
 
@@ -44,4 +44,19 @@ drive("an hour of figures is drawn", async (page) => {
   await page.getByText("out 4 MiB/s").waitFor();
   await page.getByRole("img", { name: "Traffic over time" }).locator("canvas").waitFor();
   await look(page, "charts");
+});
+
+drive("a tiered topic shows its local size, its remote size and its upload lag", async (page) => {
+  await change({ kind: "create_topic", topic: "tiered", partitions: 2 });
+  await page.route("**/api/topic?*", async (asked) => {
+    const json = await (await asked.fetch()).json();
+    for (const partition of json.topic.partitions) {
+      Object.assign(partition, { remote_bytes: 3 * 2 ** 30, upload_lag_bytes: 5 * 2 ** 20 });
+    }
+    await asked.fulfill({ json });
+  });
+  await page.goto("topics/tiered?tab=partitions");
+  for (const text of ["Local size", "6 GiB", "10 MiB"]) await page.getByText(text, { exact: true }).waitFor();
+  await page.getByText("3 GiB", { exact: true }).last().waitFor();
+  await look(page, "tiered-topic");
 });
