@@ -113,6 +113,17 @@ impl Mark {
         Ok(marks.max_by_key(|mark| mark.turn))
     }
 
+    /// Whether a header has nothing but what a failed write of a mark leaves.
+    pub(super) fn is_partly_written(header: &[u8]) -> bool {
+        header.chunks(SECTOR).all(|sector| {
+            let written = sector
+                .iter()
+                .rposition(|byte| *byte != 0)
+                .map_or(0, |last| last + 1);
+            written < SIZE && sector.iter().take(written).zip(MAGIC).all(|(a, b)| *a == b)
+        })
+    }
+
     /// Makes it durable in a file.
     pub(super) fn write(&self, file: &dyn DiskFile) -> io::Result<()> {
         file.write_all_at(&[IoSlice::new(&self.render())], self.position())?;

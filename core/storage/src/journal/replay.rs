@@ -278,11 +278,23 @@ impl File {
         Some(format!("{} is corrupt at byte {position}", self.name))
     }
 
+    /// As much of a page as the file has.
+    fn page(&self, number: u64) -> io::Result<Vec<u8>> {
+        let position = (number * PAGE).min(self.reader.end);
+        let mut page = vec![0; PAGE.min(self.reader.end - position) as usize];
+        self.reader.file.read_exact_at(&mut page, position)?;
+        Ok(page)
+    }
+
     /// Whether nothing was ever written to it.
     fn is_blank(&self) -> io::Result<bool> {
-        let mut page = vec![0; PAGE.min(self.reader.end) as usize];
-        self.reader.file.read_exact_at(&mut page, 0)?;
-        Ok(page.iter().all(|byte| *byte == 0))
+        Ok(self.page(0)?.iter().all(|byte| *byte == 0))
+    }
+
+    /// Whether its creation never finished: it is blank, or has a part of a mark and no entry.
+    fn is_unfinished(&self) -> io::Result<bool> {
+        let has_no_entry = self.page(1)?.iter().all(|byte| *byte == 0);
+        Ok(self.is_blank()? || has_no_entry && Mark::is_partly_written(&self.page(0)?))
     }
 }
 
@@ -459,8 +471,7 @@ impl JournalContent {
         }
         for (name, file) in NAMES.iter().zip(files) {
             match file {
-                // A crash while it was made leaves it blank.
-                Some(file) if noted != Noted::Nothing || !file.is_blank().map_err(in_file(name))? => {
+                Some(file) if noted != Noted::Nothing || !file.is_unfinished().map_err(in_file(name))? => {
                     self.damage.push(format!("{name} has a corrupt header"));
                 }
                 None if noted == Noted::Missing => self.damage.push(format!("{name} is missing")),

@@ -220,6 +220,23 @@ fn a_crash_while_the_journal_is_made_or_removed_leaves_nothing_that_looks_like_d
 }
 
 #[test]
+fn a_partly_written_first_mark_is_no_damage_unless_entries_follow() {
+    for (has_entries, expected) in [(false, 0), (true, 1)] {
+        let mut world = World::new();
+        if has_entries {
+            world.write(&["kept"]);
+        }
+        let mut torn = content(&world, 0);
+        torn[512 + 20..PAGE as usize].fill(0);
+        let disk = SimDisk::new(1);
+        disk.create_dir_all(dir()).unwrap();
+        disk.replace(&file(0), &torn).unwrap();
+        let content = JournalContent::read(&disk, dir()).unwrap();
+        assert_eq!(content.damage().len(), expected, "{:?}", content.damage());
+    }
+}
+
+#[test]
 fn a_crash_while_a_file_takes_over_is_no_damage_and_loses_nothing() {
     for seed in 0..600 {
         let mut world = World::on(SimDisk::new(seed));
