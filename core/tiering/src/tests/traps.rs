@@ -159,6 +159,18 @@ fn the_start_rises_before_objects_are_deleted_and_a_new_leader_takes_it_from_the
     );
 }
 
+/// Starts epoch 1 with broker 2 as a replica outside the ISR.
+fn elect_with_follower(leader: &mut Leader) -> Member {
+    let member = Member {
+        id: BrokerId(2),
+        broker_epoch: Some(model::BrokerEpoch(1)),
+        in_sync: false,
+        is_active: true,
+    };
+    leader.elect(1, |it| it.members.push(member));
+    member
+}
+
 /// KAFKA-17020, KAFKA-16711. A replica that was reopened or moved knows as little as this follower.
 #[test]
 fn every_fetch_response_lets_a_follower_release_its_segments() {
@@ -167,13 +179,7 @@ fn every_fetch_response_lets_a_follower_release_its_segments() {
         Leader::new(config(), 7),
         Leader::new(config(), 7),
     );
-    let member = Member {
-        id: BrokerId(2),
-        broker_epoch: Some(model::BrokerEpoch(1)),
-        in_sync: false,
-        is_active: true,
-    };
-    leader.elect(1, |it| it.members.push(member));
+    let member = elect_with_follower(&mut leader);
     leader.settle(&bucket);
     let following = Following {
         leader: BrokerId(1),
@@ -467,13 +473,7 @@ fn an_empty_follower_starts_at_the_tiered_end_only_if_told_to() {
     let mut config = config();
     config.tier.as_mut().unwrap().local_retention_bytes = None;
     let (bucket, mut leader) = (Flaky::default(), Leader::new(config, 7));
-    let member = Member {
-        id: BrokerId(2),
-        broker_epoch: Some(model::BrokerEpoch(1)),
-        in_sync: false,
-        is_active: true,
-    };
-    leader.elect(1, |it| it.members.push(member));
+    let member = elect_with_follower(&mut leader);
     leader.settle(&bucket);
     let mut start = |bootstrap| {
         let asked = FollowerFetch {

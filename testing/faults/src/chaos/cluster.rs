@@ -259,7 +259,7 @@ impl Cluster {
     }
 
     /// Undoes all that failed, and waits until every node serves. Tells of nodes that ended by themselves.
-    pub(crate) fn mend(&mut self) -> Result<Vec<Broken>> {
+    pub(crate) fn recover(&mut self) -> Result<Vec<Broken>> {
         self.network.heal()?;
         for number in std::mem::take(&mut self.paused) {
             if self.node(number)?.is_running() {
@@ -275,10 +275,10 @@ impl Cluster {
         Ok(broken)
     }
 
-    /// Stops a node in order and starts it again. What goes wrong on the way is told by the next [`Cluster::mend`].
+    /// Stops a node in order and starts it again. What goes wrong on the way is told by the next [`Cluster::recover`].
     pub(crate) fn restart(&mut self, number: usize) -> Result<()> {
         self.stop(&[number])?;
-        self.ended = self.mend()?;
+        self.ended = self.recover()?;
         Ok(())
     }
 
@@ -287,7 +287,7 @@ impl Cluster {
         for node in self.nodes.iter() {
             node.edit_properties(|file| format!("{file}{}\n", crate::scrub::SETTINGS.join("\n")))?;
         }
-        let broken = self.mend()?;
+        let broken = self.recover()?;
         std::thread::sleep(std::time::Duration::from_secs(10));
         self.stop(&[0, 1, 2])?;
         Ok(broken)

@@ -206,7 +206,7 @@ fn read_through_outage(cluster: &mut Cluster, load: &mut Load) -> Result<Vec<Bro
         let bootstrap = cluster.nodes.bootstrap();
         let reading = scope.spawn(move || harness::load::held(&bootstrap, &TOPICS));
         std::thread::sleep(READ_IN_OUTAGE);
-        broken.extend(cluster.mend()?);
+        broken.extend(cluster.recover()?);
         reading.join().ok().context("the reader panicked")?
     })?;
     broken.extend(load.told.judge(&held));
@@ -321,7 +321,7 @@ impl Job<'_> {
 
         let mut broken = match kind {
             Kind::Bucket => read_through_outage(cluster, load)?,
-            _ => cluster.mend()?,
+            _ => cluster.recover()?,
         };
         broken.extend(wait_for_writes(load)?);
         broken.extend(match load.held() {
@@ -405,7 +405,7 @@ impl Job<'_> {
         load.hear()?;
         let logged = cluster.logged()?;
         (control.strike)(&mut cluster)?;
-        cluster.mend()?;
+        cluster.recover()?;
         wait_for_writes(&mut load)?;
         let mut broken = load.told.judge(&load.held()?);
         broken.extend(cluster.false_deaths(&logged, &[0, 1, 2])?);
