@@ -169,8 +169,7 @@ impl Log {
     /// What a cleaner needs to look at the log, and to clean it; `stable_end` is its last stable offset. `None` where records
     /// stay whatever follows them, or something has to be repaired first.
     pub fn to_clean(&self, stable_end: Offset) -> Option<LogToClean> {
-        // A tiered log is compacted in the bucket.
-        let is_cleaned = self.config.cleanup.compact && self.config.tier.is_none();
+        let is_cleaned = self.config.is_compacted_locally();
         is_cleaned.then(|| self.to_rewrite(stable_end))?
     }
 

@@ -102,6 +102,11 @@ impl LogConfig {
         }
     }
 
+    /// Whether the local cleaner compacts the log, which excuses gaps between segments. A tiered log is compacted in the bucket.
+    pub(crate) fn is_compacted_locally(&self) -> bool {
+        self.cleanup.compact && self.tier.is_none()
+    }
+
     pub(crate) fn index_limits(&self) -> IndexLimits {
         IndexLimits {
             bytes: self.segment_index_bytes,

@@ -361,7 +361,7 @@ impl Opening {
 
     /// Whether gaps before the segment at `next` are what compaction leaves.
     fn may_have_gaps(&self, next: Offset) -> bool {
-        self.config.cleanup.compact || next <= self.compacted_upto
+        self.config.is_compacted_locally() || next <= self.compacted_upto
     }
 
     /// After a clean end the epochs begin where the log does: where the first segment begins later, others were before it.
@@ -445,6 +445,14 @@ impl Opening {
             if let Some(next) = next {
                 self.files.extend(segment.seal()?);
                 self.files.push(rebuild.write_snapshot(next)?);
+                // The log goes on, but a tiered one must not be uploaded with the gap.
+                if next > self.log_end_offset && !self.may_have_gaps(next) && !segment.leaps_to(next) {
+                    let base = segment.base_offset();
+                    self.report
+                        .missing
+                        .push(format!("gap between segments {base} and {next}"));
+                    segment.note_short();
+                }
             }
         }
         self.producers = rebuild.finish(self.log_end_offset);

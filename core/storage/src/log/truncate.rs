@@ -102,7 +102,8 @@ impl Log {
     fn end_before(&self, offset: Offset) -> Result<Offset, ReadError> {
         let last = Offset(offset.0.saturating_sub(1));
         let holder = self.view.segments.get(self.holder(last));
-        let Some(segment) = holder.filter(|it| it.base_offset() <= last && !self.config.cleanup.compact)
+        let Some(segment) =
+            holder.filter(|it| it.base_offset() <= last && !self.config.is_compacted_locally())
         else {
             return Ok(offset);
         };

@@ -151,7 +151,7 @@ impl Filling {
         if self.bytes == room && room > 0 || is_at_end && offsets.is_empty() {
             return Ok(Likeness::Same);
         }
-        if !self.sealed.config.cleanup.compact && !was_compacted {
+        if !self.sealed.config.is_compacted_locally() && !was_compacted {
             // A file may have been cut, and records before the start of the log are not to be had.
             let is_size_unknown = is_at_end || offsets.start < self.log_start;
             return match (self.has_gaps, is_size_unknown) {

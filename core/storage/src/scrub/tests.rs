@@ -255,6 +255,18 @@ fn a_segment_that_vanished_while_the_node_was_down_is_fetched_into_the_one_befor
 }
 
 #[test]
+fn a_missing_segment_of_a_compacted_tiered_log_is_found_and_fetched() {
+    let (mut own, peer) = (Replica::plain(1), Replica::plain(2));
+    own.sealed(SECOND).segment.remove_files().unwrap();
+    own.crash();
+    let mut config = small();
+    (config.cleanup.compact, config.tier) = (true, Some(crate::TierConfig::default()));
+    own.log.set_config(config.into());
+    own.repair(0, &peer).unwrap();
+    assert_eq!(own.offsets(), peer.offsets());
+}
+
+#[test]
 fn a_power_cut_at_any_step_leaves_the_old_segment_or_the_repaired_one() {
     let peer = Replica::plain(0);
     for (seed, kind) in (0..6).zip([FileKind::Log, FileKind::Log, FileKind::TimeIndex].iter().cycle()) {

@@ -103,7 +103,12 @@ fn a_missing_last_piece_does_not_keep_an_unclean_leader_from_serving() {
 }
 
 /// Closes the log, lets `damage` change the disk, and opens it again.
-fn reopen(mut leader: Leader, damage: impl FnOnce(&SimDisk)) -> Leader {
+fn reopen(leader: Leader, damage: impl FnOnce(&SimDisk)) -> Leader {
+    reopen_after(storage::Shutdown::Clean, leader, damage)
+}
+
+fn reopen_after(shutdown: storage::Shutdown, mut leader: Leader, damage: impl FnOnce(&SimDisk)) -> Leader {
+    let config = Arc::new(LogConfig::clone(leader.replica.log().config()));
     let (end, log) = (
         leader.replica.high_watermark(),
         leader.replica.into_log(&mut Vec::new()),
@@ -116,12 +121,12 @@ fn reopen(mut leader: Leader, damage: impl FnOnce(&SimDisk)) -> Leader {
         topic_partition: TopicPartition::new("orders", 0),
     };
     let checkpoint = storage::LogCheckpoint {
-        shutdown: storage::Shutdown::Clean,
-        recovery_point: end,
+        shutdown,
+        recovery_point: Offset(end.0 - i64::from(shutdown == storage::Shutdown::Unclean)),
         log_start_offset: Offset::ZERO,
         compacted_upto: Offset::ZERO,
     };
-    let (log, _) = Log::open(place, checkpoint, Arc::new(config()), NOW).unwrap();
+    let (log, _) = Log::open(place, checkpoint, config, NOW).unwrap();
     leader.replica = Replica::new(log, Durability::PageCache, end);
     leader.elect(1, |_| {});
     leader
@@ -184,6 +189,28 @@ fn a_log_with_a_missing_segment_is_not_uploaded_with_its_hole() {
         })
     ));
     assert_eq!(bucket.manifest().offsets().end, Offset(2));
+}
+
+#[test]
+fn a_missing_segment_of_a_compacted_log_is_not_taken_for_compaction() {
+    use storage::Shutdown::{Clean, Unclean};
+    // Recovery reads only the segments from the recovery point on.
+    for (shutdown, base) in [(Clean, 4), (Unclean, 4), (Unclean, 6)] {
+        let mut config = config();
+        config.cleanup.compact = true;
+        let leader = Leader::new(config, 9);
+        let remove = |disk: &SimDisk| {
+            let path = format!("/data/orders-0/{base:020}.log");
+            disk.remove_file(Path::new(&path)).unwrap()
+        };
+        let (bucket, mut leader) = (Flaky::default(), reopen_after(shutdown, leader, remove));
+        let error = leader.work(&bucket);
+        assert!(
+            matches!(error, Some(TierError::Damaged { .. })),
+            "{base}: {error:?}"
+        );
+        assert_eq!(bucket.manifest().offsets().end, Offset(base - 2));
+    }
 }
 
 #[test]
