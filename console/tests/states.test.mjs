@@ -58,5 +58,8 @@ drive("a tiered topic shows its local size, its remote size and its upload lag",
   await page.goto("topics/tiered?tab=partitions");
   for (const text of ["Local size", "6 GiB", "10 MiB"]) await page.getByText(text, { exact: true }).waitFor();
   await page.getByText("3 GiB", { exact: true }).last().waitFor();
+  const table = await page.getByRole("table", { name: "Partitions" }).locator("..").boundingBox();
+  const purge = await page.getByRole("button", { name: "Purge" }).last().boundingBox();
+  assert.ok(purge.x + purge.width <= table.x + table.width, "the buttons are clipped");
   await look(page, "tiered-topic");
 });

@@ -158,6 +158,17 @@ function Leader({ of: { leader, replicas } }: { of: Partition }) {
   );
 }
 
+const SIZES: Column<Partition>[] = [
+  numbers("Records", (row) => row.records),
+  numbers("Size", (row) => row.bytes, bytes, 95),
+];
+
+/** A third column would push the buttons out of view. */
+const TIERED_SIZES: Column<Partition>[] = [
+  numbers("Local", (row) => row.bytes, bytes, 95),
+  numbers("Remote", (row) => row.remote_bytes, bytes, 95),
+];
+
 function Partitions({ view }: { view: View }) {
   const { topic, partitions } = view.topic;
   const [moved, setMoved] = useState<Partition>();
@@ -175,9 +186,7 @@ function Partitions({ view }: { view: View }) {
     },
     numbers("Start offset", (row) => row.start),
     numbers("End offset", (row) => row.end),
-    numbers("Records", (row) => row.records),
-    numbers(isTiered(view.topic) ? "Local" : "Size", (row: Partition) => row.bytes, bytes, 95),
-    ...(isTiered(view.topic) ? [numbers("Remote", (row: Partition) => row.remote_bytes, bytes, 95)] : []),
+    ...(isTiered(view.topic) ? TIERED_SIZES : SIZES),
     buttons(170, (row) => (
       <>
         <button onClick={() => setMoved(row)}>Reassign</button>
