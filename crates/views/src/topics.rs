@@ -255,12 +255,11 @@ async fn replicas(
     for broker in brokers {
         let is_behind =
             |it: &&PartitionDescription| it.replicas.contains(&broker) && !it.isr.contains(&broker);
-        let start = |key: TopicPartition| Some((key.clone(), contents.get(&key)?.start?));
         let behind = topic.partitions.iter().filter(is_behind);
-        let behind: BTreeMap<_, _> = behind.filter_map(|it| start(key(topic, it))).collect();
+        let behind: BTreeMap<_, _> = behind.map(|it| (key(topic, it), OffsetSpec::Latest)).collect();
         let mut reached = BTreeMap::new();
         if !behind.is_empty() {
-            let asked = timeout(MOMENT, client.fetch_from_replica(broker, &behind, 1)).await;
+            let asked = timeout(MOMENT, client.list_replica_offsets(broker, &behind)).await;
             reached = asked.ok().and_then(Result::ok).unwrap_or_default();
         }
         for it in &topic.partitions {
@@ -268,8 +267,7 @@ async fn replicas(
             let Some((dir, log)) = disks.current(broker, &key) else {
                 continue;
             };
-            let lag =
-                || Some((contents.get(&key)?.end? - reached.get(&key)?.as_ref().ok()?.high_watermark).max(0));
+            let lag = || Some((contents.get(&key)?.end? - reached.get(&key)?.as_ref().ok()?.offset?).max(0));
             replicas.push(Replica {
                 partition: it.index,
                 broker,

@@ -96,19 +96,7 @@ pub struct FetchPlan {
 impl<P, F: Clone> Replica<P, F> {
     /// Judges a fetch of a consumer, or of this process itself, by what is in memory: whether it may read, and how far.
     pub fn plan_fetch(&self, fetch: &Fetch) -> Result<FetchPlan, FetchRefused> {
-        match &self.role {
-            Role::Follower(following) if fetch.source == Source::AnyReplica => {
-                // An older epoch is of somebody who asked the leader of before. Told who leads now it goes on at once; fenced,
-                // it asks for metadata that may be as old as its own, and then waits.
-                check_epoch(fetch.current_leader_epoch, following.leader_epoch).map_err(|refusal| {
-                    match refusal {
-                        LeaderRefusal::Fenced { .. } => LeaderRefusal::NotLeader,
-                        refusal => refusal,
-                    }
-                })?;
-            }
-            _ => drop(self.leading(fetch.current_leader_epoch)?),
-        }
+        self.serving_epoch(fetch.source, fetch.current_leader_epoch)?;
         self.log.note_fetch();
         let end = self.log.log_end_offset();
         let diverging = self.diverging(fetch)?;
@@ -130,6 +118,25 @@ impl<P, F: Clone> Replica<P, F> {
             })));
         }
         self.plan(fetch, self.readable(fetch.isolation), diverging)
+    }
+
+    /// The leader epoch in which this replica serves a reader that knows `asked`.
+    pub(super) fn serving_epoch(
+        &self,
+        source: Source,
+        asked: Option<LeaderEpoch>,
+    ) -> Result<LeaderEpoch, LeaderRefusal> {
+        match &self.role {
+            Role::Follower(following) if source == Source::AnyReplica => {
+                match check_epoch(asked, following.leader_epoch) {
+                    // The client meant the previous leader. Told who leads now, it goes on at once; fenced, it would ask for
+                    // metadata that may be as old as its own, and then wait.
+                    Err(LeaderRefusal::Fenced { .. }) => Err(LeaderRefusal::NotLeader),
+                    checked => checked.map(|()| following.leader_epoch),
+                }
+            }
+            _ => Ok(self.leading(asked)?.leader_epoch),
+        }
     }
 
     pub(super) fn plan(

@@ -4,7 +4,7 @@ use model::{LeaderEpoch, Offset};
 use storage::{EpochEnd, LogReader, TimestampOffset};
 
 use super::super::error::{LeaderRefusal, OffsetsRefused};
-use super::{Isolation, Replica, TierLookup};
+use super::{Isolation, Replica, Source, TierLookup};
 
 /// What ListOffsets looks for. Its numbers on the wire are those of Kafka; which version knows which is the handler's
 /// matter.
@@ -111,14 +111,28 @@ impl<P, F: Clone> Replica<P, F> {
         isolation: Isolation,
         current_leader_epoch: Option<LeaderEpoch>,
     ) -> Result<OffsetPlan, LeaderRefusal> {
-        let leading = self.leading(current_leader_epoch)?;
+        self.plan_offset_at(Source::Leader, query, isolation, current_leader_epoch)
+    }
+
+    /// The same, also on a follower if `source` allows that.
+    pub fn plan_offset_at(
+        &self,
+        source: Source,
+        query: OffsetQuery,
+        isolation: Isolation,
+        current_leader_epoch: Option<LeaderEpoch>,
+    ) -> Result<OffsetPlan, LeaderRefusal> {
+        let leader_epoch = self.serving_epoch(source, current_leader_epoch)?;
+        let is_behind = self
+            .as_leader()
+            .is_some_and(|it| self.high_watermark < it.epoch_start);
         Ok(OffsetPlan {
             decompression_limit: self.log.config().decompression_limit,
             log: self.log.reader(),
             query,
             readable: self.readable(isolation),
-            is_behind: isolation != Isolation::LogEnd && self.high_watermark < leading.epoch_start,
-            leader_epoch: leading.leader_epoch,
+            is_behind: isolation != Isolation::LogEnd && is_behind,
+            leader_epoch,
         })
     }
 

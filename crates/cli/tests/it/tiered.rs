@@ -102,6 +102,7 @@ fn three_nodes_on_minio_outlast_an_outage_and_a_new_cluster_is_restored_from_the
     old.launch(2);
     until(|| shell.run("cluster health").code == 0);
     shell.run("partition verify t").ok();
+    check_follower_offsets(&shell.0);
     minio.kill();
     old.nodes.borrow_mut()[0] = None;
     shell.produce("t", 400..800);
@@ -119,6 +120,22 @@ fn three_nodes_on_minio_outlast_an_outage_and_a_new_cluster_is_restored_from_the
     shell.offloaded("t", 700);
     assert_eq!(shell.consume("t"), numbers(0..800));
     check_restore(old, &settings);
+}
+
+/// The console gets the lag of a replica in this way. Broker 2 follows, and has the last of 400 records.
+fn check_follower_offsets(address: &str) {
+    use client::OffsetSpec::{Earliest, EarliestLocal, Latest};
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.unwrap().block_on(async {
+        let client = client::Client::new(client::ClientConfig::default().bootstrap_servers(address)).unwrap();
+        let partition = model::TopicPartition::new("t", 0);
+        for (spec, expected) in [(Earliest, 0..=0), (EarliestLocal, 301..=400), (Latest, 400..=400)] {
+            let wanted = [(partition.clone(), spec)].into();
+            let found = client.list_replica_offsets(2, &wanted).await.unwrap();
+            let offset = found[&partition].clone().unwrap().offset.unwrap();
+            assert!(expected.contains(&offset), "{spec:?}: {offset}");
+        }
+    });
 }
 
 /// `old` has the topic `t` with 800 records, most of them uploaded.

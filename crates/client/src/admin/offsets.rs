@@ -11,6 +11,7 @@ use wire::messages::list_offsets::{ListOffsetsPartition, ListOffsetsRequest, Lis
 
 use super::by_topic;
 use super::leaders::may_pass;
+use super::replicas::DEBUGGING;
 use crate::client::{Client, Use};
 use crate::config::IsolationLevel;
 use crate::error::{BrokerError, ClientError};
@@ -65,6 +66,9 @@ pub type FoundOffsets = BTreeMap<TopicPartition, Result<FoundOffset, BrokerError
 /// How long choosing a leader may take. A partition that has none for longer is offline, and the others do not wait for it.
 const ELECTION: Duration = Duration::from_secs(2);
 
+/// The replica id of a consumer.
+const CONSUMER: i32 = -1;
+
 const WHAT: &str = "listing offsets";
 
 impl Client {
@@ -79,7 +83,7 @@ impl Client {
         let is_awaited = move |error: &BrokerError| {
             may_pass(error) && (error.code != ErrorCode::LeaderNotAvailable || began.elapsed() < ELECTION)
         };
-        let ask = |leader, partitions| self.list_offsets_at(leader, partitions, isolation);
+        let ask = |leader, partitions| self.list_offsets_at(leader, CONSUMER, partitions, isolation);
         self.ask_leaders(WHAT, wanted, is_awaited, ask).await
     }
 
@@ -90,7 +94,7 @@ impl Client {
         isolation: IsolationLevel,
     ) -> Result<FoundOffsets, ClientError> {
         let found = Mutex::new(FoundOffsets::new());
-        let ask = |leader, partitions| self.list_offsets_at(leader, partitions, isolation);
+        let ask = |leader, partitions| self.list_offsets_at(leader, CONSUMER, partitions, isolation);
         let outcome = self.ask_unsettled(WHAT, wanted, &found, |_| false, ask).await;
         let found = found.into_inner();
         match outcome {
@@ -99,9 +103,21 @@ impl Client {
         }
     }
 
+    /// Looks up offsets in the replicas on one broker, whether they lead or follow. Does not retry.
+    pub async fn list_replica_offsets(
+        &self,
+        broker: i32,
+        wanted: &BTreeMap<TopicPartition, OffsetSpec>,
+    ) -> Result<FoundOffsets, ClientError> {
+        let partitions = wanted.clone().into_iter().collect();
+        self.list_offsets_at(broker, DEBUGGING, partitions, IsolationLevel::ReadUncommitted)
+            .await
+    }
+
     async fn list_offsets_at(
         &self,
-        leader: i32,
+        broker: i32,
+        replica_id: i32,
         partitions: Vec<(TopicPartition, OffsetSpec)>,
         isolation: IsolationLevel,
     ) -> Result<FoundOffsets, ClientError> {
@@ -111,7 +127,7 @@ impl Client {
             timestamp: spec.code(),
         };
         let request = ListOffsetsRequest {
-            replica_id: -1,
+            replica_id,
             isolation_level: isolation.code(),
             topics: by_topic(
                 partitions
@@ -122,7 +138,7 @@ impl Client {
             .collect(),
             timeout_ms: self.timeout_ms(),
         };
-        let connection = self.to_broker(leader, Use::Calls).await?;
+        let connection = self.to_broker(broker, Use::Calls).await?;
         let response = connection.call(&request, self.config().request_timeout).await?;
         let mut found = FoundOffsets::new();
         for topic in response.topics {

@@ -11,7 +11,7 @@ use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 
 /// The replica id of a tool, which every replica answers.
-const DEBUGGING: i32 = -2;
+pub(super) const DEBUGGING: i32 = -2;
 /// The last version of Fetch that names topics.
 const BY_NAME: i16 = 12;
 

@@ -98,8 +98,19 @@ impl HostedPartition {
         isolation: Isolation,
         current_leader_epoch: Option<LeaderEpoch>,
     ) -> Result<FoundOffset, OffsetsRefused> {
+        self.find_offset_at(Source::Leader, query, isolation, current_leader_epoch)
+    }
+
+    /// The same, also on a follower if `source` allows that.
+    pub fn find_offset_at(
+        &self,
+        source: Source,
+        query: OffsetQuery,
+        isolation: Isolation,
+        current_leader_epoch: Option<LeaderEpoch>,
+    ) -> Result<FoundOffset, OffsetsRefused> {
         self.read_as_planned(
-            |replica, _| Ok(replica.plan_offset(query, isolation, current_leader_epoch)?),
+            |replica, _| Ok(replica.plan_offset_at(source, query, isolation, current_leader_epoch)?),
             OffsetPlan::find,
             |refused| match refused {
                 OffsetsRefused::Log(error) => Some(error),

@@ -4,7 +4,8 @@
 //! with a version: 7 the largest time (KIP-734), 8 the earliest local (KIP-405), 9 the latest tiered (KIP-1005), 11 the
 //! earliest that waits to be tiered (KIP-1023).
 //!
-//! Where we differ from Apache Kafka: who asks as a broker or as a debugging tool is a consumer unless it may act as a broker.
+//! Followers respond only to a debugging tool. Unlike in Apache Kafka, a client that asks as one or as a broker sees no more of
+//! the log than a consumer, unless it may act as a broker.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use std::time::Duration;
 use broker_replicas::{Hosted, HostedPartition, Topics, sync_now};
 use model::acl::{Operation, ResourceType};
 use model::{ErrorCode, LeaderEpoch};
-use replication::{FoundOffset, Isolation, OffsetQuery, OffsetsRefused, TierLookup};
+use replication::{FoundOffset, Isolation, OffsetQuery, OffsetsRefused, Source, TierLookup};
 use wire::messages::list_offsets::{
     ListOffsetsPartition, ListOffsetsPartitionResponse, ListOffsetsRequest as Request,
     ListOffsetsResponse as Response, ListOffsetsTopicResponse,
@@ -25,6 +26,8 @@ use crate::dispatch::{Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Repl
 
 /// `replica_id` of a consumer.
 const CONSUMER: i32 = -1;
+/// `replica_id` of a debugging tool.
+const DEBUGGING: i32 = -2;
 /// `isolation_level` of those who read committed records only.
 const READ_COMMITTED: i8 = 1;
 /// The first version whose clients know that an offset may not be available yet.
@@ -52,6 +55,10 @@ impl Handler for ListOffsets {
 }
 
 pub(crate) fn list_offsets(guide: Guide, mut request: Request) -> Reply<Response> {
+    let source = match request.replica_id {
+        DEBUGGING => Source::AnyReplica,
+        _ => Source::Leader,
+    };
     if request.replica_id != CONSUMER && !guide.rights.are_a_brokers() {
         request.replica_id = CONSUMER;
     }
@@ -62,10 +69,10 @@ pub(crate) fn list_offsets(guide: Guide, mut request: Request) -> Reply<Response
         return Reply::Blocking(Box::new(move || {
             // The end of a partition is never told to be before what was acknowledged.
             sync_now(&owing);
-            answer(&guide, &request)
+            answer(&guide, &request, source)
         }));
     }
-    answer(&guide, &request)
+    answer(&guide, &request, source)
 }
 
 /// A lookup that continues in the bucket, and its place in the response.
@@ -150,7 +157,7 @@ fn query_of(asked: &ListOffsetsPartition, version: i16) -> Option<OffsetQuery> {
     (version >= first_version).then_some(query)
 }
 
-fn answer(guide: &Guide, request: &Request) -> Reply<Response> {
+fn answer(guide: &Guide, request: &Request, source: Source) -> Reply<Response> {
     let topics = guide.replicas.topics();
     let isolation = match (request.replica_id, request.isolation_level) {
         (CONSUMER, READ_COMMITTED) => Isolation::ReadCommitted,
@@ -168,15 +175,17 @@ fn answer(guide: &Guide, request: &Request) -> Reply<Response> {
             } else if twice.contains(&(&*topic.name, asked.partition_index)) {
                 Err(ErrorCode::InvalidRequest)
             } else {
-                find((&topics, guide), &topic.name, asked, isolation).map_err(|unanswered| match unanswered {
-                    Unanswered::Error(code) => for_version(code, guide.version),
-                    Unanswered::InTier(partition, lookup) => {
-                        lookups.push(RemoteLookup {
-                            place: (number, index),
-                            partition,
-                            lookup,
-                        });
-                        ErrorCode::RequestTimedOut
+                find((&topics, guide), &topic.name, asked, source, isolation).map_err(|unanswered| {
+                    match unanswered {
+                        Unanswered::Error(code) => for_version(code, guide.version),
+                        Unanswered::InTier(partition, lookup) => {
+                            lookups.push(RemoteLookup {
+                                place: (number, index),
+                                partition,
+                                lookup,
+                            });
+                            ErrorCode::RequestTimedOut
+                        }
                     }
                 })
             };
@@ -225,6 +234,7 @@ fn find(
     (topics, guide): (&Topics, &Guide),
     topic: &str,
     asked: &ListOffsetsPartition,
+    source: Source,
     isolation: Isolation,
 ) -> Result<FoundOffset, Unanswered> {
     let query = query_of(asked, guide.version).ok_or(Unanswered::Error(ErrorCode::UnsupportedVersion))?;
@@ -233,7 +243,7 @@ fn find(
         .map_err(Unanswered::Error)?;
     let current_leader_epoch = Some(LeaderEpoch(asked.current_leader_epoch)).filter(|epoch| epoch.0 >= 0);
     partition
-        .find_offset(query, isolation, current_leader_epoch)
+        .find_offset_at(source, query, isolation, current_leader_epoch)
         .map_err(|refused| match refused {
             OffsetsRefused::InTier(lookup) => Unanswered::InTier(partition.clone(), *lookup),
             refused => Unanswered::Error(refused.code()),
