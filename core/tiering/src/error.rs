@@ -1,6 +1,6 @@
 //! Why tiered storage cannot do something.
 
-use model::{LeaderEpoch, Offset};
+use model::{BrokerId, LeaderEpoch, Offset};
 use storage::ReadError;
 
 use crate::bucket::{BucketError, Failure};
@@ -29,6 +29,19 @@ pub enum TierError {
         offset: Offset,
         /// What is wrong.
         cause: String,
+    },
+    /// The leader's log starts after the manifest's end, and an upload would let a follower delete what lies between.
+    #[error(
+        "offsets {first} to {last} are missing from this replica and were never uploaded; broker {holder} may still have \
+         them: make it the leader, or if it is lost, remove it from the replicas"
+    )]
+    NotUploaded {
+        /// The first missing offset.
+        first: Offset,
+        /// The last one.
+        last: Offset,
+        /// The follower whose log starts first.
+        holder: BrokerId,
     },
     /// A later leader of this topic has the manifest. New metadata is on its way.
     #[error("leader epoch {0} has taken over the manifest")]

@@ -11,6 +11,7 @@ use wire::records::DecompressionLimit;
 
 use super::super::error::CutRefused;
 use super::super::waits::Woken;
+use super::leading::Follower;
 use super::{Fetch, FollowerFetch, Following, FoundOffset, OffsetQuery, Replica, Role, Seen};
 
 /// What a leader tells its followers about the bucket.
@@ -52,9 +53,22 @@ pub struct TierLeader {
     pub delete_upto: Offset,
     /// Where retention would start the log if the bucket had no segments.
     pub retention_point: Offset,
+    /// The lowest local log start offset of a follower, -1 before its first fetch; `None` for a sole replica.
+    pub lowest_follower_start: Option<(Offset, BrokerId)>,
 }
 
 impl TierLeader {
+    /// The first offset that a replica may have on disk. It is below the leader's local start also where the leader's oldest
+    /// files were lost, or deleted by hand from a full disk.
+    pub fn replicated_start(&self) -> Offset {
+        let log = self.log.reader();
+        // A deletion before tiering was enabled has truncated the leader epochs too.
+        match log.epoch_starts().first().zip(self.lowest_follower_start) {
+            Some((epoch, (lowest, _))) => lowest.max(epoch.start_offset).min(log.log_start_offset()),
+            None => log.log_start_offset(),
+        }
+    }
+
     /// The condition under which its log is restarted, as for a follower's truncation.
     pub fn asked(&self) -> (Following, Offset) {
         let own = Following {
@@ -95,6 +109,12 @@ impl<P, F: Clone> Replica<P, F> {
     /// The state for the tiering task; `None` unless it leads a tiered partition.
     pub fn tier_leader(&self, now_ms: i64) -> Option<TierLeader> {
         let leading = self.as_leader().filter(|_| self.log.config().tier.is_some())?;
+        let start_of = |it: &Follower| {
+            (
+                it.told.map_or(Offset::NONE, |told| told.log_start_offset),
+                it.member.id,
+            )
+        };
         Some(TierLeader {
             id: leading.leader.id,
             leader_epoch: leading.leader_epoch,
@@ -108,6 +128,7 @@ impl<P, F: Clone> Replica<P, F> {
             synced_end: self.log.synced_offset(),
             delete_upto: leading.delete_upto,
             retention_point: self.log.retention_point(now_ms, self.high_watermark),
+            lowest_follower_start: leading.followers.iter().map(start_of).min(),
         })
     }
 

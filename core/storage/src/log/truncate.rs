@@ -220,6 +220,9 @@ impl Log {
             );
             return Err(io::Error::new(io::ErrorKind::InvalidData, what).into());
         }
+        if recovered.next_offset == end {
+            segment.note_whole();
+        }
         let producers = rebuild.finish(end);
         self.snapshot_offset = producers.snapshot_offset;
         self.producers = producers.state;

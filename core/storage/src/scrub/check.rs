@@ -145,8 +145,7 @@ impl Check {
     pub fn finish(mut self, compacted_upto: Offset) -> io::Result<Option<Findings>> {
         let (reached, end) = (self.at.offset, self.sealed.end);
         // Apache Kafka's cleaner leaves gaps between segments.
-        let may_have_gap =
-            self.sealed.config.is_compacted_locally() || self.sealed.offsets().start < compacted_upto;
+        let may_have_gap = self.sealed.config.is_compacted_locally() || end <= compacted_upto;
         if reached < end && !may_have_gap && !self.sealed.segment.leaps_to(end) {
             self.open_hole(format!(
                 "the segment ends at offset {reached}, but the next one starts at {end}"

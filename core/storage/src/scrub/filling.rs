@@ -137,6 +137,12 @@ impl Filling {
         }
     }
 
+    /// Whether [`Likeness::Compacted`] counts only if every peer gives it. After the upload of a gap, a replica that still has
+    /// its records would delete them.
+    pub fn needs_all_peers(&self) -> bool {
+        self.sealed.config.tier.is_some() && self.hole.positions.is_empty()
+    }
+
     /// Whether all that was taken may stand in the place of the hole.
     pub fn verdict(&self) -> Result<Likeness, Unfit> {
         let Hole {
@@ -151,14 +157,23 @@ impl Filling {
         if self.bytes == room && room > 0 || is_at_end && offsets.is_empty() {
             return Ok(Likeness::Same);
         }
-        if !self.sealed.config.is_compacted_locally() && !was_compacted {
+        let config = &self.sealed.config;
+        if !config.is_compacted_locally() && !was_compacted {
             // A file may have been cut, and records before the start of the log are not to be had.
             let is_size_unknown = is_at_end || offsets.start < self.log_start;
-            return match (self.has_gaps, is_size_unknown) {
-                (true, _) => Err(Unfit::Incomplete),
-                (false, true) => Ok(Likeness::Same),
-                (false, false) => Err(Unfit::Different(format!("{} bytes, expected {room}", self.bytes))),
-            };
+            match (self.has_gaps, is_size_unknown) {
+                (false, true) => return Ok(Likeness::Same),
+                // Both were compacted before they were tiered, and the cleaner's checkpoint is lost.
+                _ if config.cleanup.compact && room == 0 && self.bytes_with_records == 0 => {
+                    return Ok(Likeness::Compacted);
+                }
+                // The peer may have been compacted further before it was tiered.
+                _ if config.cleanup.compact => {}
+                (true, _) => return Err(Unfit::Incomplete),
+                (false, false) => {
+                    return Err(Unfit::Different(format!("{} bytes, expected {room}", self.bytes)));
+                }
+            }
         }
         // Noting a delete horizon makes a batch larger too.
         let may_grow = self.is_young && !was_compacted && !self.has_transactions;

@@ -254,16 +254,62 @@ fn a_segment_that_vanished_while_the_node_was_down_is_fetched_into_the_one_befor
     assert_eq!(aborted(&own), aborted(&peer));
 }
 
+fn enable_tiering(replica: &mut Replica) {
+    let mut config = LogConfig::clone(replica.log.config());
+    (config.cleanup.compact, config.tier) = (true, Some(crate::TierConfig::default()));
+    replica.log.set_config(config.into());
+}
+
+/// A compacted and tiered log without its second segment, and where that started.
+fn with_gap() -> (Replica, Offset) {
+    let mut replica = Replica::plain(1);
+    let second = replica.sealed(SECOND);
+    second.segment.remove_files().unwrap();
+    replica.crash();
+    enable_tiering(&mut replica);
+    assert_eq!(replica.log.short_segments(), [Offset::ZERO]);
+    (replica, second.offsets().start)
+}
+
 #[test]
 fn a_missing_segment_of_a_compacted_tiered_log_is_found_and_fetched() {
-    let (mut own, peer) = (Replica::plain(1), Replica::plain(2));
-    own.sealed(SECOND).segment.remove_files().unwrap();
-    own.crash();
-    let mut config = small();
-    (config.cleanup.compact, config.tier) = (true, Some(crate::TierConfig::default()));
-    own.log.set_config(config.into());
+    for compacted_upto in [Offset::ZERO, with_gap().1] {
+        let (mut own, peer) = (with_gap().0, Replica::plain(2));
+        own.compacted_upto = compacted_upto;
+        own.repair(0, &peer).unwrap();
+        assert_eq!(own.offsets(), peer.offsets());
+    }
+}
+
+#[test]
+fn a_gap_that_the_peer_of_a_compacted_tiered_log_has_too_is_accepted() {
+    let (mut own, peer) = (with_gap().0, with_gap().0);
+    own.now_ms += 30 * DAY;
+    own.repair(0, &peer).unwrap();
+    assert_eq!(
+        (own.offsets(), own.log.short_segments()),
+        (peer.offsets(), vec![])
+    );
+}
+
+#[test]
+fn a_tiered_log_is_repaired_from_a_peer_that_was_compacted_before() {
+    let [mut own, mut peer] = [(); 2].map(|()| Replica::keyed(&["a=1", "b=1", "b=2"]));
+    peer.compact(NOW);
+    enable_tiering(&mut own);
+    own.damage(1);
     own.repair(0, &peer).unwrap();
     assert_eq!(own.offsets(), peer.offsets());
+}
+
+#[test]
+fn a_truncation_before_a_gap_ends_the_gap() {
+    let gap = with_gap().1.0;
+    for end in [3, gap, gap + 1] {
+        let mut own = with_gap().0;
+        own.log.truncate_to(Offset(end), NOW).unwrap();
+        assert_eq!(own.log.short_segments().is_empty(), end <= gap, "{end}");
+    }
 }
 
 #[test]

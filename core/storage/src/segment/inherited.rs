@@ -79,6 +79,11 @@ impl Segment {
         self.inherited.is_short.store(true, Relaxed);
     }
 
+    /// The log was truncated, and ends with this segment's last batch.
+    pub(crate) fn note_whole(&self) {
+        self.inherited.is_short.store(false, Relaxed);
+    }
+
     pub(crate) fn is_short(&self) -> bool {
         self.inherited.is_short.load(Relaxed)
     }

@@ -368,7 +368,7 @@ impl Task {
 
     /// A manifest is written before any segment. Segments without one must not be swept as orphans.
     async fn first_manifest(&self, bucket: &dyn Bucket, leader: &TierLeader) -> Result<Manifest, TierError> {
-        let (dir, log) = (&self.view.dir, leader.log.reader());
+        let dir = &self.view.dir;
         if let Some(cluster_id) = &self.cluster_id {
             find_marker(bucket, cluster_id).await?;
         }
@@ -376,7 +376,7 @@ impl Task {
         if objects.iter().any(|object| Name::of_object(object).is_some()) || self.view.manifest.counter > 0 {
             return Err(TierError::corrupt(&dir.manifest(), "it does not exist any more"));
         }
-        Ok(Manifest::starting_at(log.log_start_offset()))
+        Ok(Manifest::starting_at(leader.replicated_start()))
     }
 
     async fn fence(&mut self, bucket: &dyn Bucket, due_ms: i64) -> Result<Done, TierError> {

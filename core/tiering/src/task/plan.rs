@@ -69,7 +69,7 @@ impl Task {
         let mut start = manifest.start.max(leader.delete_upto);
         if manifest.segments.is_empty() {
             // Before tiering was enabled, each replica applied retention by itself.
-            start = start.max(log.log_start_offset());
+            start = start.max(leader.replicated_start());
         }
         if !config.cleanup.delete {
             return start;

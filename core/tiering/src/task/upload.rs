@@ -68,6 +68,32 @@ fn check_abort(check: &mut AbortCheck, log: &LogReader, entry: &Entry) -> Result
     }
 }
 
+fn check_no_gap_before(leader: &TierLeader, tiered_end: Offset, start: Offset) -> Result<(), TierError> {
+    match leader.lowest_follower_start {
+        Some((_, holder)) if tiered_end.max(leader.replicated_start()) < start => {
+            Err(TierError::NotUploaded {
+                first: tiered_end,
+                last: Offset(start.0 - 1),
+                holder,
+            })
+        }
+        _ => Ok(()),
+    }
+}
+
+fn check_no_gap_after(leader: &TierLeader, Range { start, end }: Range<Offset>) -> Result<(), TierError> {
+    let log = leader.log.reader();
+    // Only another replica could tell a loss from a compaction whose checkpoint is lost.
+    let is_excused = leader.config.cleanup.compact && leader.lowest_follower_start.is_none();
+    match !is_excused && log.short_segments().contains(&log.segment_start(start)) {
+        true => Err(damaged(
+            start,
+            format_args!("records are missing before offset {end}"),
+        )),
+        false => Ok(()),
+    }
+}
+
 impl Task {
     pub(super) async fn upload(
         &mut self,
@@ -77,12 +103,8 @@ impl Task {
         now_ms: i64,
     ) -> Result<Done, TierError> {
         let (log, name, Range { start, end }) = (leader.log.reader(), self.new_name(offsets.start), offsets);
-        if log.short_segments().contains(&log.segment_start(start)) {
-            return Err(damaged(
-                start,
-                format_args!("records are missing before offset {end}"),
-            ));
-        }
+        check_no_gap_before(leader, self.view.manifest.end, start)?;
+        check_no_gap_after(leader, start..end)?;
         // Including those whose markers are in later segments.
         let aborted = log
             .aborted_transactions(start, end)

@@ -1,7 +1,9 @@
 //! Objects and local files that are damaged, missing or out of date.
 
+use replication::{Bootstrap, FollowerFetch, ToldEnd};
 use storage::Disk as _;
 
+use super::traps::elect_with_follower;
 use super::*;
 
 #[test]
@@ -204,12 +206,62 @@ fn a_missing_segment_of_a_compacted_log_is_not_taken_for_compaction() {
             disk.remove_file(Path::new(&path)).unwrap()
         };
         let (bucket, mut leader) = (Flaky::default(), reopen_after(shutdown, leader, remove));
+        elect_with_follower(&mut leader);
         let error = leader.work(&bucket);
         assert!(
             matches!(error, Some(TierError::Damaged { .. })),
             "{base}: {error:?}"
         );
         assert_eq!(bucket.manifest().offsets().end, Offset(base - 2));
+        // A sole replica cannot tell, and has nothing to repair it from.
+        leader.elect(3, |_| {});
+        leader.settle(&bucket);
+        assert_eq!(bucket.manifest().offsets().end, Offset(9));
+    }
+}
+
+#[test]
+fn a_leader_that_lost_its_oldest_segment_uploads_nothing_while_a_follower_may_have_it() {
+    // Without a manifest, with an empty one, and behind a remote segment.
+    [None, Some(0), Some(2)].into_iter().for_each(lose_oldest_segment);
+}
+
+fn lose_oldest_segment(uploaded: Option<usize>) {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), uploaded.unwrap_or(0)));
+    if uploaded.is_some() {
+        leader.settle(&bucket);
+    }
+    let first = leader.replica.log().log_end_offset().0;
+    leader.add(8 - uploaded.unwrap_or(0));
+    let path = format!("/data/orders-0/{first:020}.log");
+    let mut leader = reopen(leader, |disk| disk.remove_file(Path::new(&path)).unwrap());
+    let member = elect_with_follower(&mut leader);
+    let refusal = TierError::NotUploaded {
+        first: Offset(first),
+        last: Offset(first + 1),
+        holder: member.id,
+    };
+    assert_eq!(leader.work(&bucket), Some(refusal.clone()));
+    for (follower_start, error, tiered_end) in [(first, Some(refusal), first), (first + 2, None, 8)] {
+        let asked = FollowerFetch {
+            follower: member.id,
+            broker_epoch: member.broker_epoch,
+            end: ToldEnd::Log(None),
+            log_start_offset: Offset(follower_start),
+            bootstrap: Bootstrap::LocalStart,
+            fetch: Fetch {
+                offset: Offset(8),
+                current_leader_epoch: leader.replica.leader_epoch(),
+                last_fetched_epoch: Some(LeaderEpoch(0)),
+                ..leader.remote_read(0, 1).fetch
+            },
+        };
+        leader
+            .replica
+            .plan_follower_fetch(&asked, &mut Vec::new())
+            .unwrap();
+        assert_eq!(leader.work(&bucket), error);
+        assert_eq!(bucket.manifest().offsets().end, Offset(tiered_end));
     }
 }
 

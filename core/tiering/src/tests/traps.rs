@@ -159,15 +159,16 @@ fn the_start_rises_before_objects_are_deleted_and_a_new_leader_takes_it_from_the
     );
 }
 
-/// Starts epoch 1 with broker 2 as a replica outside the ISR.
-fn elect_with_follower(leader: &mut Leader) -> Member {
+/// Starts the next epoch with broker 2 as a replica outside the ISR.
+pub(super) fn elect_with_follower(leader: &mut Leader) -> Member {
+    let epoch = leader.replica.leader_epoch().unwrap().0 + 1;
     let member = Member {
         id: BrokerId(2),
         broker_epoch: Some(model::BrokerEpoch(1)),
         in_sync: false,
         is_active: true,
     };
-    leader.elect(1, |it| it.members.push(member));
+    leader.elect(epoch, |it| it.members.push(member));
     member
 }
 

@@ -119,7 +119,9 @@ impl Scrubber {
                 Err(why) => refusals.push(format!("broker {}: {why}", holder.id)),
             }
         }
-        compacted.ok_or_else(|| NotMended::NoCopy(refusals.join("; ")))
+        compacted
+            .filter(|_| refusals.is_empty() || !filling.needs_all_peers())
+            .ok_or_else(|| NotMended::NoCopy(refusals.join("; ")))
     }
 
     fn try_out(

@@ -279,6 +279,8 @@ impl Node {
             Err(TierError::Superseded(_)) => Moment::WriterFenced,
             // This broker has not heard of the purge yet.
             Err(TierError::Deleted(_)) => return Ok(()),
+            // A follower may not have fetched yet. If this lasts, the cluster does not settle.
+            Err(TierError::NotUploaded { .. }) => return Ok(()),
             Err(error) if error.is_transient() => return Ok(()),
             // The witness looks at missing objects. A deposed leader that does not know it may miss one too.
             Err(TierError::Bucket(_) | TierError::Corrupt { .. }) => return Ok(()),
