@@ -339,7 +339,12 @@ impl Log {
 
     /// Whether files beside the active segment's are kept open until they are synced, as after a roll.
     pub fn holds_files(&self) -> bool {
-        !self.durability.files.is_empty()
+        self.held_files() > 0
+    }
+
+    /// How many those are at most.
+    pub fn held_files(&self) -> usize {
+        self.durability.files.len()
     }
 
     /// Closes the active segment's file if all its records are durable in it, and returns whether the log holds no file now. The

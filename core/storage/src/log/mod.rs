@@ -293,6 +293,9 @@ impl Log {
     }
 }
 
+/// Each removal of a segment takes a sync. Retention finds the others again after the next start, as it does after a crash.
+const REMOVED_AT_CLOSE_MAX: usize = 32;
+
 /// A log that is written to the end and not durable yet.
 #[derive(Debug)]
 pub struct ClosingLog {
@@ -316,8 +319,9 @@ impl ClosingLog {
         if let Some(point) = self.log.staged_resume_point() {
             point.put_in_place()?;
         }
-        self.log
-            .take_deleted(i64::MAX)
-            .map_or(Ok(()), DeletedSegments::remove)
+        let Some(mut deleted) = self.log.take_deleted(i64::MAX) else {
+            return Ok(());
+        };
+        (0..REMOVED_AT_CLOSE_MAX).try_for_each(|_| deleted.remove_oldest().map(drop))
     }
 }

@@ -27,6 +27,7 @@ use super::home::Home;
 use super::scrubber::Rereads;
 use super::skipped::Skipped;
 use super::syncer::SyncNeed;
+use super::threads::Stop;
 use super::tiered::PartitionTier;
 use super::waiting::{HostedReplica, ProduceToken, Wakes, WatchToken, wake};
 
@@ -231,7 +232,7 @@ impl HostedPartition {
         act: impl FnOnce(&mut HostedReplica) -> T,
     ) -> Option<T> {
         let replica = state.replica.as_mut()?;
-        let (result, breach) = (act(replica), replica.take_breach());
+        let (result, breach) = (self.counting_rolls(replica, act), replica.take_breach());
         drop(state);
         self.tell_of_breach(breach);
         Some(result)
@@ -302,7 +303,7 @@ impl HostedPartition {
             let Some(replica) = state.replica.as_mut() else {
                 return Err(LeaderRefusal::NotLeader.into());
             };
-            let result = replica.append_judged(judged, acks, &mut woken);
+            let result = self.counting_rolls(replica, |it| it.append_judged(judged, acks, &mut woken));
             if let Ok(accepted) = &result
                 && acks == Acks::All
                 && !accepted.committed
@@ -555,13 +556,13 @@ impl HostedPartition {
     }
 
     /// What the upkeep does each tick for a partition that needs it.
-    pub(super) fn upkeep(self: &Arc<Self>, now_ms: i64) {
+    pub(super) fn upkeep(self: &Arc<Self>, now_ms: i64, stop: &Stop) {
         // Taken back before looking: what comes from here on asks for a look of its own.
         self.looked_after.store(false, Ordering::Release);
         if self.take_flush_due() {
             self.dir().flush_soon([self.clone()]);
         }
-        if let Err(error) = self.remove_deleted(now_ms) {
+        if let Err(error) = self.remove_deleted(now_ms, stop) {
             self.dir().write_failed(&self.topic_partition, &error);
         }
         let has_deleted = self.with(|replica, _| replica.log().has_deleted());

@@ -294,7 +294,7 @@ impl HostedDir {
 
     /// Syncs those that hold files open for it, in a way that needs no descriptor but the spare one. In the caller's turn to sync.
     fn close_rolled(&self, mut partitions: Vec<Arc<HostedPartition>>) {
-        partitions.retain(|partition| partition.with(|replica, _| replica.log().holds_files()) == Some(true));
+        partitions.retain(|partition| partition.held_files() > 0);
         if partitions.is_empty() || self.is_failed() {
             return;
         }

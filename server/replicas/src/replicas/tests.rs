@@ -528,6 +528,32 @@ fn rule_111_rolled_segments_give_up_their_descriptors_when_there_is_no_other() {
 }
 
 #[test]
+fn a_shutdown_leaves_a_backlog_of_deleted_segments_to_the_next_start() {
+    let mut fixture = Fixture::on(Arc::new(SimDisk::new(1)), &[]);
+    fixture.replicas().upkeep.stop.call();
+    fixture.topic(
+        "orders",
+        1,
+        &[("internal.segment.bytes", "1024"), ("retention.bytes", "1")],
+    );
+    let orders = partition(&fixture, "orders", 0);
+    for _ in 0..101 {
+        commit(&orders, &[7; 600]);
+    }
+    assert_eq!(orders.delete_old_segments(0).unwrap(), 100);
+    orders.dir().sync_files(std::slice::from_ref(&orders));
+    orders
+        .remove_deleted(i64::MAX, &fixture.replicas().upkeep.stop)
+        .unwrap();
+    drop(orders);
+    fixture.close();
+    fixture.open().unwrap();
+    let orders = partition(&fixture, "orders", 0);
+    assert_eq!(orders.bounds(), Some((Offset(100), Offset(101))));
+    assert_eq!(orders.delete_old_segments(0).unwrap(), 68);
+}
+
+#[test]
 fn rule_111_a_sync_waits_for_a_descriptor_and_goes_on() {
     let disk = SimDisk::new(1);
     let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);

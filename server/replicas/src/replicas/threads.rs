@@ -79,6 +79,10 @@ impl Stop {
         self.called.notify_all();
     }
 
+    pub(super) fn is_called(&self) -> bool {
+        *self.is_called.lock()
+    }
+
     /// Waits; `None` when the broker stops.
     pub(super) fn pause(&self, time: Duration) -> Option<()> {
         let mut is_called = self.is_called.lock();

@@ -127,7 +127,7 @@ impl Replicas {
         dir.adjust_ballast();
         dir.free_descriptors();
         for partition in dir.take_looked_after() {
-            partition.upkeep(now_ms);
+            partition.upkeep(now_ms, &self.upkeep.stop);
             self.watch_lag(&partition);
         }
     }
@@ -226,6 +226,7 @@ impl HostedDir {
         // Retention voids a cleaning, and a long one would never end; the cleaner calls for it afterwards. Room comes first.
         let is_free = |it: &Arc<HostedPartition>| *it.cleaner.lock() != CleanerMark::Taken || self.is_full();
         for partition in self.members().into_iter().filter(is_free) {
+            self.make_room_to_roll();
             match self.delete_old_segments_of(&partition, now_ms) {
                 // The others may make the room that this one needs.
                 Err(error) if Shortage::behind(&error).is_some() => self.upkeep_failed(&error),
@@ -285,8 +286,8 @@ impl HostedPartition {
         Ok(deleted.unwrap_or(Ok(0))?)
     }
 
-    /// Removes the files of segments that left the log `file.delete.delay.ms` ago.
-    pub(super) fn remove_deleted(&self, now_ms: i64) -> std::io::Result<()> {
+    /// Removes the files of segments that left the log `file.delete.delay.ms` ago. A shutdown does not wait for all of them.
+    pub(super) fn remove_deleted(&self, now_ms: i64, stop: &Stop) -> std::io::Result<()> {
         let _stays = self.home.stay();
         let deleted = self.with(|replica, _| replica.take_deleted(now_ms));
         let Some(mut deleted) = deleted.flatten() else {
@@ -295,7 +296,7 @@ impl HostedPartition {
         loop {
             // One at a time: who takes the log out waits for one file, and the rest goes with the folder.
             let _removing = self.removing.lock();
-            if self.is_gone() || !deleted.remove_oldest()? {
+            if stop.is_called() || self.is_gone() || !deleted.remove_oldest()? {
                 return Ok(());
             }
         }
