@@ -83,8 +83,8 @@ pub(super) struct Witness {
     committed: BTreeMap<JournalKey, Vec<Committed>>,
     /// The highest log start offset that any replica has had.
     log_starts: BTreeMap<PartitionKey, Offset>,
-    /// The same of the replicas that were not tiered, or had just been tiered again.
-    untiered_starts: BTreeMap<PartitionKey, Offset>,
+    /// The highest local one, by the generation of the replica's tier.
+    local_starts: BTreeMap<(PartitionKey, Option<i64>), Offset>,
     remotes: remote::Remotes,
     /// How often `committed` has changed.
     changes: u64,
@@ -227,9 +227,8 @@ impl Witness {
             let starts = (log.earliest_offset(), log.log_start_offset());
             let generation = log.config().tier.map(|tier| tier.generation);
             if (before.log_starts, before.generation) != (starts, generation) {
-                let is_new_tier = before.generation != generation && generation > Some(1);
                 (before.log_starts, before.generation) = (starts, generation);
-                self.note_start(id, starts.0, generation.is_none() || is_new_tier);
+                self.note_start(id, starts, generation);
                 self.check_local_start(process, hosted)?;
             }
             if self.is_told {
@@ -255,12 +254,16 @@ impl Witness {
         Ok(())
     }
 
-    fn note_start(&mut self, key: PartitionKey, start: Offset, is_untiered: bool) {
-        let untiered = is_untiered.then_some(&mut self.untiered_starts);
-        for starts in untiered.into_iter().chain([&mut self.log_starts]) {
-            let highest = starts.entry(key).or_default();
-            *highest = start.max(*highest);
-        }
+    fn note_start(
+        &mut self,
+        key: PartitionKey,
+        (earliest, local): (Offset, Offset),
+        generation: Option<i64>,
+    ) {
+        let highest = self.log_starts.entry(key).or_default();
+        *highest = earliest.max(*highest);
+        let highest = self.local_starts.entry((key, generation)).or_default();
+        *highest = local.max(*highest);
     }
 
     /// Prints the state of a replica if it has changed.

@@ -28,8 +28,6 @@ pub(super) struct Remote {
     generation: i64,
     dir: PartitionDir,
     manifest: Option<Manifest>,
-    /// Its end offset, which a purge does not reset.
-    reached: Offset,
     /// The keys of the pieces that it names.
     pieces: BTreeSet<String>,
     is_compacted: bool,
@@ -68,7 +66,6 @@ impl Witness {
                         generation: tier.generation,
                         dir,
                         manifest: None,
-                        reached: Offset::ZERO,
                         pieces: BTreeSet::new(),
                         is_compacted: compacted.contains(&&**name),
                     });
@@ -140,7 +137,6 @@ impl Witness {
                 .iter()
                 .flat_map(|it| it.keys(&remote.dir))
                 .collect();
-            remote.reached = remote.reached.max(now.offsets().end);
             remote.manifest = Some(now);
         }
         Ok(())
@@ -181,14 +177,13 @@ impl Witness {
         Ok(())
     }
 
-    /// How far a replica may have deleted before this generation: by its own retention, or because an earlier one had the records.
+    /// How far a replica has deleted before this generation: by its own retention, or because an earlier one had the records.
     fn deleted_before(&self, remote: &Remote) -> Offset {
-        let is_earlier = |it: &&Remote| it.key == remote.key && it.generation < remote.generation;
-        let untiered = self
-            .untiered_starts
-            .get(&(remote.key.topic_id, remote.key.topic_partition.partition));
-        let earlier = self.remotes.values().filter(is_earlier).map(|it| it.reached);
-        earlier.chain(untiered.copied()).max().unwrap_or_default()
+        let key = (remote.key.topic_id, remote.key.topic_partition.partition);
+        let earlier = self
+            .local_starts
+            .range((key, None)..(key, Some(remote.generation)));
+        earlier.map(|(_, start)| *start).max().unwrap_or_default()
     }
 
     /// The remote part that a replica counts on, unless that was purged.
