@@ -67,7 +67,7 @@ function costOf({ nodes: [{ process }] }) {
   return { ran, own: memory("RssAnon"), resident: memory("VmRSS") };
 }
 
-/** The allocator takes huge pages of 2 MiB, which hide what is used of them: a second pair of nodes goes without. */
+/** The heap may get huge pages of 2 MiB, which hide what is used of them: a second pair of nodes goes without. */
 async function idle() {
   const clusters = [];
   for (const variables of [{}, { MIMALLOC_ALLOW_THP: "0" }]) {
