@@ -228,6 +228,9 @@ impl<'a> SegmentWriter<'a> {
     ) -> Result<(), TierError> {
         if !self.piece.is_empty() && self.piece.len() + batch.len() > self.limits.piece_bytes {
             self.put_piece().await?;
+        }
+        // At once: doubling would copy it, and may end at twice the size. What a small segment leaves unused is not resident.
+        if self.piece.is_empty() {
             self.piece.reserve_exact(self.limits.piece_bytes);
         }
         let block = self.open.get_or_insert(TierBlock {
