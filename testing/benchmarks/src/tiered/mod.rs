@@ -2,6 +2,7 @@
 //!
 //! A wrong record, a late restore and memory beyond its bound fail the run. A speed below its target is only reported.
 
+mod discarding;
 mod memory;
 mod restore;
 mod speed;
@@ -38,8 +39,10 @@ pub struct Options {
 
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Part {
-    /// What uploads cost producers.
+    /// What uploads cost producers. MinIO shares their cores, and keeps its objects in memory.
     Upload,
+    /// The same without MinIO's work: a proxy discards the segments.
+    DiscardedUpload,
     /// Reassignments with and without tiering, then cold consumers of the same partition.
     Reads,
     /// Memory at 100,000 remote segments.
@@ -57,7 +60,7 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     {
         let home = fresh_dir(&work.join("tiered"))?;
         holds &= match part {
-            Part::Upload => speed::upload(&Bench::start(binary, &home)?).map(|()| true)?,
+            Part::Upload | Part::DiscardedUpload => upload(binary, &home, *part).map(|()| true)?,
             Part::Reads => speed::reads(&Bench::start(binary, &home)?, options.gigabytes)?,
             Part::Segments => memory::at_many_segments(binary, &home)?,
             Part::Restore => restore::run(Bench::start(binary, &home)?, options.gigabytes)?,
@@ -65,6 +68,27 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         std::fs::remove_dir_all(home)?;
     }
     Ok(holds)
+}
+
+fn upload(binary: &Path, home: &Path, part: Part) -> Result<()> {
+    // On the brokers' disk the store's writes would queue before every acknowledgement.
+    let objects = fresh_dir(&Path::new("/dev/shm").join(format!("gracchus-tiered-{}", std::process::id())))?;
+    let measured = start_minio(&objects).and_then(|minio| {
+        let (what, endpoint) = match part {
+            Part::DiscardedUpload => (
+                "discarded upload",
+                discarding::start(minio.address.parse()?)?.to_string(),
+            ),
+            _ => ("upload", minio.address.clone()),
+        };
+        speed::upload(&Bench::start_through(binary, home, minio, &endpoint)?, what)
+    });
+    std::fs::remove_dir_all(objects)?;
+    measured
+}
+
+fn start_minio(dir: &Path) -> Result<Minio> {
+    Minio::start(dir, format!("127.0.0.1:{}", free_port()?))
 }
 
 /// Three nodes and their bucket.
@@ -75,8 +99,14 @@ struct Bench {
 
 impl Bench {
     fn start(binary: &Path, home: &Path) -> Result<Bench> {
-        let minio = Minio::start(&home.join("minio"), format!("127.0.0.1:{}", free_port()?))?;
-        let cluster = Cluster::start(binary, &home.join("nodes"), &[&minio.properties(), SETTINGS])?;
+        let minio = start_minio(&home.join("minio"))?;
+        let endpoint = minio.address.clone();
+        Bench::start_through(binary, home, minio, &endpoint)
+    }
+
+    fn start_through(binary: &Path, home: &Path, minio: Minio, endpoint: &str) -> Result<Bench> {
+        let properties = minio.properties().replace(&minio.address, endpoint);
+        let cluster = Cluster::start(binary, &home.join("nodes"), &[&properties, SETTINGS])?;
         Ok(Bench { cluster, minio })
     }
 

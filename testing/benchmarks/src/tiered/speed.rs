@@ -19,7 +19,7 @@ const BATCHES: &str = "-X batch.size=500000";
 const COLD_BYTES: u64 = 2_000_000_000;
 
 /// Produces to topics with and without tiering, in turn: at 100 MB/s for the latency, then without a limit for the throughput.
-pub(super) fn upload(bench: &Bench) -> Result<()> {
+pub(super) fn upload(bench: &Bench, what: &str) -> Result<()> {
     let quota = format!(
         "remote.log.manager.copy.max.bytes.per.second={}",
         BYTES_PER_SECOND * 105 / 100
@@ -37,11 +37,11 @@ pub(super) fn upload(bench: &Bench) -> Result<()> {
     let [[_, uploaded], [_, uploaded_unlimited]] =
         [medians(|it| it.upload_rates[0]), medians(|it| it.upload_rates[1])];
     println!(
-        "\tupload at {uploaded:.0} MB/s: p99 {p99:.1} ms against {plain_p99:.1} without, ratio {:.2}",
+        "\t{what} at {uploaded:.0} MB/s: p99 {p99:.1} ms against {plain_p99:.1} without, ratio {:.2}",
         p99 / plain_p99
     );
     println!(
-        "\tupload at {uploaded_unlimited:.0} MB/s: unlimited producer {rate:.0} MB/s against {plain:.0} without, ratio {:.2}",
+        "\t{what} at {uploaded_unlimited:.0} MB/s: unlimited producer {rate:.0} MB/s against {plain:.0} without, ratio {:.2}",
         rate / plain
     );
     ensure!(
