@@ -153,6 +153,7 @@ pub(crate) enum Change {
     Reassign(Reassignment),
     /// Any replica may lead a partition that has no leader.
     ElectUncleanly(TopicPartition),
+    ElectPreferred(TopicPartition),
 }
 
 /// An answer.

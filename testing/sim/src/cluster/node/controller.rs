@@ -190,6 +190,11 @@ impl Node {
     }
 }
 
+fn elect(context: &Context<'_>, kind: ElectionType, tp: model::TopicPartition) -> Decision<Answer> {
+    let elected = elect_leaders(context, kind, Some(&[(tp.topic, tp.partition)]));
+    answer_with(elected, |_| Answer::Administered(false))
+}
+
 fn administer(context: &Context<'_>, change: Change, random: &mut Random) -> Decision<Answer> {
     match change {
         Change::CreateTopics(wanted) => {
@@ -211,10 +216,8 @@ fn administer(context: &Context<'_>, change: Change, random: &mut Random) -> Dec
         Change::Durability(topic, value) => set_durability(topic, value),
         Change::ToggleTiering(topic) => toggle_tiering(context, topic),
         Change::Reassign(wanted) => reassign(context, wanted),
-        Change::ElectUncleanly(tp) => {
-            let elected = elect_leaders(context, ElectionType::Unclean, Some(&[(tp.topic, tp.partition)]));
-            answer_with(elected, |_| Answer::Administered(false))
-        }
+        Change::ElectUncleanly(tp) => elect(context, ElectionType::Unclean, tp),
+        Change::ElectPreferred(tp) => elect(context, ElectionType::Preferred, tp),
         Change::CreatePartitions(wanted) => {
             answer_with(create_partitions(context, &[wanted], Mode::Commit), |_| {
                 Answer::Administered(true)

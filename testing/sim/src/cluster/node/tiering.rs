@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll, Waker};
 
 use metadata::image::Purge;
-use model::Offset;
+use model::{BrokerId, Offset, TopicPartition};
 use node::PartitionKey;
 use node::truncation::Truncation;
 use replication::{CutRefused, Fetch, FetchRefused, Fetched, Replica, TierLeader, TierRead};
@@ -313,6 +313,19 @@ impl Node {
         });
         tiering.purge_due_ms = now_ms + PURGE_INTERVAL_MS;
         tiering.purging = poll(&mut purging).is_pending().then_some(purging);
+    }
+
+    /// A partition whose uploads have stopped, and the follower that its error tells the operator to make the leader.
+    pub(crate) fn wanted_leader(&self) -> Option<(&TopicPartition, BrokerId)> {
+        self.logs.partitions.iter().find_map(|(tp, hosted)| {
+            let State::Idle(task) = &self.tiering.led.get(&hosted.key)?.state else {
+                return None;
+            };
+            match task.error()? {
+                TierError::NotUploaded { holder, .. } => Some((tp, *holder)),
+                _ => None,
+            }
+        })
     }
 
     /// Why tiering is not at rest here, if it is not.

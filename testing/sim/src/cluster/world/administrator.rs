@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use controller::{CreatePartitions, CreateTopic};
+use controller::{CreatePartitions, CreateTopic, Reassignment};
 use model::{BrokerId, CONSUMER_OFFSETS, SHARE_GROUP_STATE, TRANSACTION_STATE, TopicPartition, is_internal};
 use storage::JournalKey;
 
@@ -29,7 +29,10 @@ impl World {
             return self.post(100, Event::Administer);
         };
         let change = match self.rests && self.has_topic {
-            true => self.lost_when_empty().map(Change::ElectUncleanly),
+            true => self
+                .lost_when_empty()
+                .map(Change::ElectUncleanly)
+                .or_else(|| self.resume_uploads()),
             false => Some(self.draw_change()),
         };
         let Some(change) = change else {
@@ -53,6 +56,26 @@ impl World {
             let is_lost = it.leader.is_none() && !heirs.is_empty() && heirs.iter().all(is_gone);
             (is_lost && self.witness.count(&key) == 0).then_some(key.topic_partition)
         })
+    }
+
+    /// A broker that was down while tiering was disabled and enabled again takes its deleted segments for lost ones. The
+    /// administrator does what its error says. In any other seed, that error keeps the cluster from settling.
+    fn resume_uploads(&mut self) -> Option<Change> {
+        let mut nodes = self.hosts.values().filter_map(|host| host.node.as_ref());
+        let (tp, holder) = nodes.find_map(|node| node.wanted_leader())?;
+        self.metadata.tier(&tp.topic).filter(|tier| tier.generation > 1)?;
+        let partition = self.metadata.topics.by_name(&tp.topic)?.partition(tp.partition)?;
+        let mut replicas = (!partition.is_moving()).then(|| partition.replicas.clone())?;
+        if replicas.first() == Some(&holder) {
+            return Some(Change::ElectPreferred(tp.clone()));
+        }
+        replicas.sort_by_key(|id| *id != holder);
+        self.operator.places.remove(&(tp.topic.clone(), tp.partition));
+        Some(Change::Reassign(Reassignment {
+            topic: tp.topic.clone(),
+            partition: tp.partition,
+            replicas: Some(replicas),
+        }))
     }
 
     fn draw_change(&mut self) -> Change {

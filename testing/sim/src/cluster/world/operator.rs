@@ -34,7 +34,7 @@ pub(super) struct Operator {
     /// The move that was asked for last.
     last_move: Option<Reassignment>,
     /// Where partitions are to lie, of those whose last move is known to have begun.
-    places: BTreeMap<(Arc<str>, i32), Vec<BrokerId>>,
+    pub(super) places: BTreeMap<(Arc<str>, i32), Vec<BrokerId>>,
     /// The nodes that are not to vote.
     observers: BTreeSet<BrokerId>,
 }
