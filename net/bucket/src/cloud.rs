@@ -10,7 +10,7 @@ use object_store::path::Path;
 use object_store::{Error, GetOptions, GetRange, ObjectStore, PutMode, UpdateVersion};
 use tiering::{Bucket, BucketError, Failure, OBJECT_BYTES_MAX, Pending, Request, Response, Version};
 
-use crate::buffer::Buffer;
+use crate::buffer::Buffers;
 use crate::config::{Cloud, ConfigError};
 use crate::credentials::{Environment, build};
 
@@ -23,6 +23,7 @@ pub(crate) struct CloudBucket {
     store: Arc<dyn ObjectStore>,
     prefix: String,
     timeout: Duration,
+    buffers: Buffers,
 }
 
 type Outcome = Result<Response, (Failure, String)>;
@@ -33,6 +34,7 @@ impl CloudBucket {
             store: build(cloud, environment)?,
             prefix: cloud.prefix.clone(),
             timeout: cloud.timeout,
+            buffers: Buffers::default(),
         })
     }
 
@@ -109,9 +111,9 @@ impl CloudBucket {
             tag: found.meta.e_tag.clone(),
             id: found.meta.version.clone(),
         };
-        // An exact allocation, which is what the cache has reserved. A slice could pin a larger network buffer.
+        // An allocation of its own, as the cache has reserved. A slice could pin a larger network buffer.
         let length = usize::try_from(found.range.end - found.range.start).unwrap_or(0);
-        let (mut body, mut chunks) = (Buffer::zeroed(length), found.into_stream());
+        let (mut body, mut chunks) = (self.buffers.take(length), found.into_stream());
         let mut rest = body.bytes_mut();
         while let Some(chunk) = chunks.next().await {
             let chunk = chunk.map_err(classify)?;

@@ -12,7 +12,7 @@ use ring::digest::{SHA256, digest};
 use tiering::{Bucket, BucketError, Failure, OBJECT_BYTES_MAX, Pending, Request, Response, Version};
 use tokio::sync::Semaphore;
 
-use crate::buffer::Buffer;
+use crate::buffer::Buffers;
 
 /// Locked for each swap.
 const LOCK: &str = ".lock";
@@ -28,6 +28,7 @@ pub(crate) struct Directory {
     root: PathBuf,
     timeout: Duration,
     running: Arc<Semaphore>,
+    buffers: Buffers,
 }
 
 type Outcome = Result<Response, (Failure, String)>;
@@ -72,6 +73,7 @@ impl Directory {
             root,
             timeout,
             running: Arc::new(Semaphore::new(REQUESTS_MAX)),
+            buffers: Buffers::default(),
         }
     }
 
@@ -144,7 +146,9 @@ impl Directory {
                 format!("the file has an unexpected size of {size} bytes"),
             ));
         }
-        let mut body = Buffer::zeroed(usize::try_from(end.saturating_sub(start)).unwrap_or(0));
+        let mut body = self
+            .buffers
+            .take(usize::try_from(end.saturating_sub(start)).unwrap_or(0));
         file.read_exact_at(body.bytes_mut(), start).map_err(unavailable)?;
         let body = body.freeze();
         let version = range.map_or_else(|| version(&body), |_| Version::default());
