@@ -137,10 +137,9 @@ impl Filling {
         }
     }
 
-    /// Whether [`Likeness::Compacted`] counts only if every peer gives it. After the upload of a gap, a replica that still has
-    /// its records would delete them.
-    pub fn needs_all_peers(&self) -> bool {
-        self.sealed.config.tier.is_some() && self.hole.positions.is_empty()
+    /// Whether the hole is a gap in a tiered log, and no record was taken for it.
+    pub fn confirms_gap(&self) -> bool {
+        self.sealed.config.tier.is_some() && self.hole.positions.is_empty() && self.bytes_with_records == 0
     }
 
     /// Whether all that was taken may stand in the place of the hole.
@@ -164,7 +163,7 @@ impl Filling {
             match (self.has_gaps, is_size_unknown) {
                 (false, true) => return Ok(Likeness::Same),
                 // Both were compacted before they were tiered, and the cleaner's checkpoint is lost.
-                _ if config.cleanup.compact && room == 0 && self.bytes_with_records == 0 => {
+                _ if config.cleanup.compact && self.confirms_gap() => {
                     return Ok(Likeness::Compacted);
                 }
                 // The peer may have been compacted further before it was tiered.

@@ -45,6 +45,32 @@ impl NotMended {
     }
 }
 
+/// What a peer has for a hole.
+#[derive(Clone, Copy)]
+enum Offer {
+    Same,
+    Compacted,
+    /// The same gap, in a tiered log.
+    Gap,
+}
+
+/// The first peer that has the same batches, or else one that has them compacted. A gap is accepted only if all peers have it:
+/// after its upload, a replica that still has the records would delete them.
+fn best<Peer>(offers: impl Iterator<Item = (Peer, Result<Offer, String>)>) -> Result<Peer, String> {
+    let (mut compacted, mut gap, mut refusals) = (None, None, Vec::new());
+    for (peer, offer) in offers {
+        match offer {
+            Ok(Offer::Same) => return Ok(peer),
+            Ok(Offer::Compacted) => compacted = compacted.or(Some(peer)),
+            Ok(Offer::Gap) => gap = Some(peer),
+            Err(why) => refusals.push(why),
+        }
+    }
+    compacted
+        .or(gap.filter(|_| refusals.is_empty()))
+        .ok_or_else(|| refusals.join("; "))
+}
+
 impl Scrubber {
     /// Says how it was repaired.
     pub(super) fn mend(
@@ -102,26 +128,24 @@ impl Scrubber {
         })
     }
 
-    /// The first that has the very batches of a hole; else one in sync that has them compacted.
     fn choose<'h>(
         &self,
         partition: &HostedPartition,
         holders: &'h [Holder],
         filling: &Filling,
     ) -> Result<&'h Holder, NotMended> {
-        let (mut compacted, mut refusals) = (None, Vec::new());
-        for holder in holders {
-            match self.try_out(partition, holder, filling.clone()) {
-                _ if self.dir.scrubber.is_stopped() => return Err(RepairError::Overtaken.into()),
-                Ok(Likeness::Same) => return Ok(holder),
-                Ok(Likeness::Compacted) if holder.is_in_sync => compacted = compacted.or(Some(holder)),
-                Ok(Likeness::Compacted) => refusals.push(format!("broker {}: not in the ISR", holder.id)),
-                Err(why) => refusals.push(format!("broker {}: {why}", holder.id)),
-            }
+        let running = holders.iter().take_while(|_| !self.dir.scrubber.is_stopped());
+        let chosen = best(running.map(|holder| {
+            let offer = self.try_out(partition, holder, filling.clone());
+            (
+                holder,
+                offer.map_err(|why| format!("broker {}: {why}", holder.id)),
+            )
+        }));
+        match self.dir.scrubber.is_stopped() {
+            true => Err(RepairError::Overtaken.into()),
+            false => chosen.map_err(NotMended::NoCopy),
         }
-        compacted
-            .filter(|_| refusals.is_empty() || !filling.needs_all_peers())
-            .ok_or_else(|| NotMended::NoCopy(refusals.join("; ")))
     }
 
     fn try_out(
@@ -129,12 +153,17 @@ impl Scrubber {
         partition: &HostedPartition,
         holder: &Holder,
         mut filling: Filling,
-    ) -> Result<Likeness, String> {
+    ) -> Result<Offer, String> {
         while let Some(offset) = filling.wants() {
             let records = self.copies.fetch(holder, partition, offset)?;
             filling.take(&records).map_err(|unfit| unfit.to_string())?;
         }
-        filling.verdict().map_err(|unfit| unfit.to_string())
+        match filling.verdict().map_err(|unfit| unfit.to_string())? {
+            Likeness::Same => Ok(Offer::Same),
+            Likeness::Compacted if !holder.is_in_sync => Err("not in the ISR".to_owned()),
+            Likeness::Compacted if filling.confirms_gap() => Ok(Offer::Gap),
+            Likeness::Compacted => Ok(Offer::Compacted),
+        }
     }
 
     fn drive(
@@ -164,6 +193,26 @@ impl Scrubber {
                 return self.dir.write_failed(partition.topic_partition(), &error);
             }
             self.dir.scrubber.pause(PAUSE);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Offer::{Compacted, Gap, Same};
+
+    #[test]
+    fn a_gap_is_accepted_only_if_every_peer_has_it() {
+        let down = || "unavailable".to_owned();
+        for (offers, chosen) in [
+            ([Ok(Gap), Ok(Gap)], Ok(1)),
+            ([Ok(Gap), Err(down())], Err(down())),
+            ([Ok(Gap), Ok(Compacted)], Ok(1)),
+            ([Ok(Compacted), Ok(Gap)], Ok(0)),
+            ([Ok(Compacted), Err(down())], Ok(0)),
+            ([Ok(Compacted), Ok(Same)], Ok(1)),
+        ] {
+            assert_eq!(super::best(offers.into_iter().enumerate()), chosen);
         }
     }
 }
