@@ -7,7 +7,7 @@ use harness::minio::Minio;
 use serde_json::Value;
 
 use crate::gracchus::{Dev, Done, run, run_connected};
-use crate::growing::until;
+use crate::growing::{Site, until};
 use crate::share_groups::words;
 use crate::three_nodes::Cluster;
 use crate::web::{ask, ask_for_text};
@@ -176,7 +176,10 @@ fn check_restore(old: Cluster, settings: &str) {
     drop(old);
     let restored = shell.run(&restore);
     assert!(
-        restored.code == 0 && restored.err.contains("plain"),
+        restored.code == 0
+            && ["/2] topic plain", "[2/2] group"]
+                .iter()
+                .all(|it| restored.err.contains(it)),
         "{restored:?}"
     );
     let end = shell.offset("t", "latest");
@@ -282,6 +285,26 @@ fn a_restart_keeps_the_start_and_a_broker_without_its_bucket_does_not_start() {
         .ok();
     until(|| pieces(bucket.path()).is_empty());
     assert_eq!(shell.offset("t", "earliest"), shell.offset("t", "earliest-local"));
+}
+
+/// KAFKA-16711.
+#[test]
+fn local_retention_goes_on_after_a_move_to_another_log_directory() {
+    let site = Site::new();
+    let [first, second, bucket] = ["1", "more", "bucket"].map(|name| site.path(name));
+    let settings = format!(
+        "{PROMPT}\nlog.dirs={first},{second}\nremote.log.storage.system.enable=true\nremote.log.storage.url=file://{bucket}"
+    );
+    let overrides: String = settings.lines().map(|it| format!(" --override {it}")).collect();
+    let (_node, shell) = (site.start_with(1, &overrides, &[]), Shell(site.server()));
+    shell.run(&format!("topic create t -p 1 {TIERED}")).ok();
+    for (dir, end) in [(&first, 200), (&second, 400), (&first, 600)] {
+        shell.run(&format!("partition move t --log-dir 1:{dir}")).ok();
+        assert!(Path::new(dir).join("t-0").exists());
+        shell.produce("t", end - 200..end);
+        shell.offloaded("t", end - 100);
+        assert_eq!(shell.consume("t"), numbers(0..end));
+    }
 }
 
 #[test]
