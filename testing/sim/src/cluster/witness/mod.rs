@@ -572,7 +572,7 @@ impl Witness {
         let start = self
             .log_starts
             .get(&(key.topic_id, key.topic_partition.partition));
-        start.is_some_and(|start| offset < *start)
+        start.is_some_and(|start| offset < *start) || self.was_purged(key, offset)
     }
 
     /// The number of committed records.

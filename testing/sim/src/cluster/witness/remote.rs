@@ -186,6 +186,13 @@ impl Witness {
         earlier.map(|(_, start)| *start).max().unwrap_or_default()
     }
 
+    /// Whether disabling tiering has deleted a record from a replica. One that was down meanwhile never shows that as its start.
+    pub(super) fn was_purged(&self, key: &JournalKey, offset: Offset) -> bool {
+        self.remotes
+            .values()
+            .any(|it| it.key == *key && offset < self.deleted_before(it))
+    }
+
     /// The remote part that a replica counts on, unless that was purged.
     fn remote_of(&self, hosted: &Hosted) -> Option<&Remote> {
         let own = self
