@@ -5,11 +5,15 @@
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Weak};
 
-use broker_api::dispatch::Node;
+use broker_api::dispatch::{Node, Reporter};
+use broker_cluster::metadata::Event;
 use broker_config::secured::web::{Https, of_this_node};
 use broker_config::{NodeConfig, Properties};
 use broker_network::request::ListenerInfo;
+use broker_network::request::clients::{Activity, Identity};
 use broker_replicas::{AskRegistry, DirFacts, Repairs};
+use broker_runtime::clock::now_ms;
+use model::Uuid;
 use transport::tls::rustls::ServerConfig;
 
 use crate::exporter::Hour;
@@ -114,7 +118,32 @@ impl Inside {
     pub fn look(&self, hour: &mut Hour) {
         if let Some(node) = self.broker() {
             hour.look(&node);
+            node.clients.expire(now_ms());
         }
+    }
+
+    /// Sets what writes the reports that clients request.
+    pub fn serve_reports(&self, reporter: Reporter) {
+        if let Some(node) = self.broker() {
+            node.reporter.get_or_init(|| reporter);
+        }
+    }
+
+    /// The latest fencings, elections and reassignments, the oldest first.
+    pub fn events(&self) -> Vec<Event> {
+        self.broker()
+            .map(|node| node.metadata.events())
+            .unwrap_or_default()
+    }
+
+    /// The clients of the last hour.
+    pub fn clients(&self) -> Vec<(Identity, Activity)> {
+        self.broker().map(|node| node.clients.list()).unwrap_or_default()
+    }
+
+    /// The name of a topic, unless it has been deleted.
+    pub fn topic_name(&self, id: Uuid) -> Option<Arc<str>> {
+        Some(self.broker()?.metadata.image().topics.by_id(id)?.name.clone())
     }
 
     /// It does not touch them, for one may hang.

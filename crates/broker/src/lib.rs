@@ -21,6 +21,7 @@ mod tests;
 pub use broker::{Broker, check_listeners, check_logins, recover};
 pub use broker_api::{dispatch, handlers};
 pub use broker_cluster::lost_majority;
+pub use broker_cluster::metadata::{Event, EventKind};
 pub use broker_config::format;
 pub use broker_network::{BindError, PortHolder};
 pub use broker_replicas::{AskRegistry, DirFacts, Repairs};

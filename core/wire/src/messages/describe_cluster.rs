@@ -1,5 +1,6 @@
 //! The messages of `DescribeCluster`, API key 60.
 
+use bytes::Bytes;
 use wire_derive::{Fields, Message};
 
 use crate::Str;
@@ -13,6 +14,9 @@ pub struct DescribeClusterRequest {
     pub endpoint_type: i8,
     #[wire(versions = "2+")]
     pub include_fenced_brokers: bool,
+    /// Gracchus only: the name of a report that the broker is to send instead of the cluster's nodes.
+    #[wire(versions = "0+", tag = 1000)]
+    pub report_name: Str,
 }
 
 /// Answers [`DescribeClusterRequest`]: the cluster.
@@ -30,6 +34,9 @@ pub struct DescribeClusterResponse {
     pub brokers: Vec<DescribeClusterBroker>,
     #[wire(default = i32::MIN)]
     pub cluster_authorized_operations: i32,
+    /// Gracchus only: the requested report as JSON; empty if the broker has none of that name.
+    #[wire(versions = "0+", tag = 1000)]
+    pub report_json: Bytes,
 }
 
 /// An element of [`DescribeClusterResponse::brokers`].

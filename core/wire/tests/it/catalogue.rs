@@ -107,6 +107,8 @@ pub(crate) fn unhex(text: &str) -> Vec<u8> {
 /// Fields that Kafka's schema does not have, with tags from 1000 on, which only our own nodes send.
 const OURS: &[&str] = &[
     "is_moved_log",
+    "report_name",
+    "report_json",
     "asks_for_balancing",
     "sync_time_us",
     "draining_brokers",

@@ -1,4 +1,4 @@
-//! The last hour of a broker, in memory, for charts that need no Prometheus. Only who shows it keeps one.
+//! The last hour of a broker, in memory, for charts that need no Prometheus.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};

@@ -19,6 +19,7 @@ fn describe(client: &mut Client, version: i16, endpoint_type: i8) -> DescribeClu
         include_cluster_authorized_operations: version > 0,
         endpoint_type,
         include_fenced_brokers: true,
+        ..DescribeClusterRequest::default()
     };
     client.call(version, &request)
 }

@@ -13,7 +13,7 @@ pub use answer_budget::ELEMENT_BYTES_MAX;
 pub use answer_budget::{AnswerBudget, AnswerFull};
 pub use api::{Access, Awaited, Handler, Reply};
 pub use node::BrokerParts;
-pub use node::{Node, NodeParts};
+pub use node::{Node, NodeParts, Reporter};
 pub use registry::{Api, ApiTable, api};
 pub(crate) use serve::{answer_to, read_body};
 

@@ -13,6 +13,7 @@ use broker_coordinators::{Groups, Persister, ShareStates, Transactions};
 use broker_network::audit::Audit;
 use broker_network::peers::Peers;
 use broker_network::quotas::Quotas;
+use broker_network::request::clients::Clients;
 use broker_replicas::followers::Followers;
 use broker_replicas::{ProducerIds, Replicas};
 use broker_runtime::halt::Halt;
@@ -21,6 +22,9 @@ use tokio::sync::watch;
 
 use crate::logins::{Logins, Offers, ScramAccounts, TokenIndex};
 use crate::telemetry::Telemetry;
+
+/// Writes the report of a name as JSON, naming only topics that the predicate accepts. `None` for an unknown name.
+pub type Reporter = Box<dyn Fn(&str, &dyn Fn(&str) -> bool) -> Option<Vec<u8>> + Send + Sync>;
 
 /// The parts of a running node. Shared by all threads; each part guards itself.
 pub struct Node {
@@ -56,6 +60,10 @@ pub struct Node {
     pub quotas: Quotas,
     /// The metrics that clients push.
     pub telemetry: Telemetry,
+    /// The clients that it has served recently.
+    pub clients: Clients,
+    /// Set by the binary, which defines the reports.
+    pub reporter: OnceLock<Reporter>,
     /// What is counted, for who watches this node.
     pub metrics: Arc<Metrics>,
     /// What a part calls when going on would do harm.
@@ -138,6 +146,8 @@ impl Node {
             token_index: TokenIndex::default(),
             quotas: Quotas::new(&config.quotas),
             telemetry: Telemetry::new(&config),
+            clients: Clients::default(),
+            reporter: OnceLock::new(),
             metrics,
             halt,
             withdrawn: watch::Sender::new(false),

@@ -121,6 +121,7 @@ pub(super) fn serve<H: Handler>(node: &Arc<Node>, context: RequestContext, mut b
         Metrics::add(&node.metrics.trailing_bytes, 1);
     }
     drop(body);
+    node.clients.observe(&context);
     // What the cluster needs to go on must not wait for clients that share its principal.
     if !node.metadata.has_quotas() || context.connection.listener.used_by != ListenerUse::Broker {
         return outcome(head, None, admit::<H>(node, &context, request));

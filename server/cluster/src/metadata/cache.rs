@@ -11,6 +11,8 @@ use model::{BrokerId, Offset};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use super::change_log::timeline::{Event, Timeline};
+
 /// The published image: everything in it is committed, and this node has acted on it.
 #[derive(Debug)]
 pub struct MetadataCache {
@@ -28,6 +30,7 @@ pub struct MetadataCache {
     failed_ms: Mutex<BTreeMap<BrokerId, i64>>,
     /// The images with changes of partitions that are committed, and that this node has not acted on yet.
     pub(super) changes_ahead: AtomicUsize,
+    pub(super) timeline: Mutex<Timeline>,
 }
 
 impl MetadataCache {
@@ -42,6 +45,7 @@ impl MetadataCache {
             session_end_ms: AtomicI64::new(i64::MAX),
             failed_ms: Mutex::default(),
             changes_ahead: AtomicUsize::new(0),
+            timeline: Mutex::default(),
             image: ArcSwap::new(image),
         }
     }
@@ -49,6 +53,11 @@ impl MetadataCache {
     /// The image of this moment. A request takes it once, so that its answer does not contradict itself.
     pub fn image(&self) -> Arc<Image> {
         self.image.load_full()
+    }
+
+    /// The latest events since this node started, the oldest first.
+    pub fn events(&self) -> Vec<Event> {
+        self.timeline.lock().events()
     }
 
     /// Whether anybody has a quota.

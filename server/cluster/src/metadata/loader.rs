@@ -11,6 +11,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
+use broker_runtime::clock::now_ms;
 use broker_runtime::halt::Halt;
 use metadata::{Delta, Image};
 use model::Uuid;
@@ -195,6 +196,10 @@ impl Running {
         // What a starting node replays is history.
         if cache.is_loaded() {
             log_changes(&cache.image(), &image, delta);
+            cache
+                .timeline
+                .lock()
+                .record(&cache.image(), &image, delta, now_ms());
         }
         let publish = || cache.publish(image.clone(), delta);
         if delta.is_empty() {

@@ -8,6 +8,7 @@ mod loader;
 pub mod registration;
 
 pub use cache::MetadataCache;
+pub use change_log::timeline::{Event, EventKind};
 pub(crate) use commit::Answer;
 pub use commit::ControllerError;
 #[cfg(test)]

@@ -9,6 +9,7 @@ use broker_config::ANONYMOUS;
 use broker_runtime::clock::steady_ms;
 use wire::{ApiKey, Str};
 
+use super::clients::Registration;
 use super::listener::ListenerInfo;
 
 /// One request's circumstances. Cheap to clone, for work that outlives the call; but `client_id` is a slice of the
@@ -101,6 +102,8 @@ pub struct ConnectionInfo {
     pub lacks_idempotence: AtomicBool,
     /// What its end triggers: the end of share sessions, or a check of the broker that sent heartbeats on it.
     pub at_end: OnceLock<AtEnd>,
+    /// Its entry in the list of clients, from its first request on; `None` if it is not listed.
+    pub client: OnceLock<Option<Registration>>,
 }
 
 /// How the principal of a connection is known.
@@ -150,6 +153,7 @@ impl ConnectionInfo {
             muted_until_ms: AtomicI64::default(),
             lacks_idempotence: AtomicBool::new(false),
             at_end: OnceLock::new(),
+            client: OnceLock::new(),
         }
     }
 

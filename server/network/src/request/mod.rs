@@ -1,6 +1,7 @@
 //! The types that the network layer and the handlers share: a request, its context, and its outcome.
 //! Kafka: `RequestContext`.
 
+pub mod clients;
 mod context;
 mod listener;
 mod outcome;

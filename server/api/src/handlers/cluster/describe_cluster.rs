@@ -5,6 +5,7 @@
 //! - The controller that brokers' listeners name is a broker, as in Apache Kafka: it forwards what is the controller's.
 //!   Controllers' listeners name the one that leads.
 //! - Brokers answer everybody, and tell what it may do to who may describe the cluster; controllers only who may alter it.
+//! - A tagged field of ours asks a broker for a report instead (`docs/design/services.md`).
 
 use std::sync::Arc;
 
@@ -22,6 +23,8 @@ use crate::handlers::Refusal;
 /// Kinds of nodes on the wire.
 const BROKERS: i8 = 1;
 const CONTROLLERS: i8 = 2;
+/// Like the addresses of brokers, that of the schema registry needs no ACL.
+const PUBLIC_REPORT: &str = "services";
 
 /// The handler.
 pub struct DescribeCluster;
@@ -44,9 +47,28 @@ impl Handler for DescribeCluster {
         }
         match refusal(context.api_version, expected, request.endpoint_type) {
             Some((error, message)) => Reply::refused(Refusal::new(error, message)),
+            None if !request.report_name.is_empty() => report(node, context, request),
             None => Reply::Now(describe(node, context, &request, expected)),
         }
     }
+}
+
+fn report(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
+    let (node, rights) = (node.clone(), node.rights(context));
+    if &*request.report_name != PUBLIC_REPORT && !rights.may(Operation::Describe, Resource::CLUSTER) {
+        return Reply::refused(Refusal::CLUSTER);
+    }
+    Reply::Blocking(Box::new(move || {
+        let is_visible = |topic: &str| rights.could(Operation::Describe, Resource::topic(topic));
+        let json = node
+            .reporter
+            .get()
+            .and_then(|write| write(&request.report_name, &is_visible));
+        Reply::Now(Response {
+            report_json: json.unwrap_or_default().into(),
+            ..Response::default()
+        })
+    }))
 }
 
 /// Why this listener does not know the nodes that are asked for.

@@ -335,12 +335,19 @@ impl Append {
                         if let Some((mut admitted, producer)) = admitted.zip(transaction) {
                             partition.written_by(&mut admitted, producer.id, self.guide.connection.peer.ip());
                         }
+                        self.count_for_client(topic, records.len());
                         appended(data.index, &accepted)
                     }
                     Err(refused) => refuse(&self.guide, partition, data.index, sequence, &refused),
                 }
             }
             Err(refusal) => answer::refused(data.index, refusal),
+        }
+    }
+
+    fn count_for_client(&self, topic: Result<Found<'_>, ErrorCode>, bytes: usize) {
+        if let (Some(Some(client)), Ok((_, Some(topic)))) = (self.guide.connection.client.get(), topic) {
+            client.produced(topic.id, bytes, self.now_ms);
         }
     }
 

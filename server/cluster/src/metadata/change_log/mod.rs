@@ -4,6 +4,7 @@
 
 mod partitions;
 mod summary;
+pub(super) mod timeline;
 
 use metadata::image::Broker;
 use metadata::{Delta, Image, TopicFate};

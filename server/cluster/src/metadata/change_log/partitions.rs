@@ -72,7 +72,11 @@ pub(super) fn log(before: &Image, now: &Image, delta: &Delta) {
     }
 }
 
-fn changes<'a>(before: &'a Image, now: &'a Image, delta: &'a Delta) -> impl Iterator<Item = Change<'a>> {
+pub(super) fn changes<'a>(
+    before: &'a Image,
+    now: &'a Image,
+    delta: &'a Delta,
+) -> impl Iterator<Item = Change<'a>> {
     // User topics come first, so that the 50 partitions of __consumer_offsets do not take their lines.
     let topics = [false, true].into_iter().flat_map(move |internal| {
         delta
