@@ -8,6 +8,7 @@ use arc_swap::ArcSwap;
 use model::ErrorCode;
 use model::acl::{Operation, Resource};
 use parking_lot::Mutex;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 use transport::OpenOptions;
 use wire::Request;
@@ -52,6 +53,8 @@ pub(crate) enum Use {
     Groups,
     /// What a transaction asks of coordinators.
     Transactions,
+    /// Queries that a broker forwards to the active controller. They wait while there is none.
+    Forwarded,
     /// Requests that the caller has made, by the line it names.
     Line(u8),
 }
@@ -68,6 +71,8 @@ type Slot = Arc<tokio::sync::Mutex<Place>>;
 
 /// The pause before it is told again that an address cannot be reached.
 const REMINDER: Duration = Duration::from_secs(300);
+/// How long the first connection may take before the next bootstrap server is tried too.
+const NEXT_ATTEMPT: Duration = Duration::from_millis(700);
 
 #[derive(Debug, Default)]
 struct Place {
@@ -171,13 +176,28 @@ impl Client {
         let deadline = Instant::now() + timeout;
         let mut backoff = Backoff::new(self.config());
         loop {
-            let error = match timeout_at(deadline, self.to_any()).await {
+            let error = match timeout_at(deadline, self.to_first_responding()).await {
                 Ok(Ok(_)) => return Ok(()),
                 Ok(Err(error)) => error,
                 Err(_) => ClientError::Unreachable(self.config().bootstrap_servers.join(", ").into()),
             };
             if !error.is_retriable() || !backoff.wait(deadline).await {
                 return Err(error);
+            }
+        }
+    }
+
+    /// A paused broker accepts a connection and never responds, so a slow attempt is joined by one to the next address.
+    async fn to_first_responding(&self) -> Result<Connection, ClientError> {
+        let addresses = self.config().bootstrap_servers.len() + self.config().bootstrap_controllers.len();
+        let mut attempts = JoinSet::new();
+        loop {
+            if attempts.len() < addresses {
+                let client = self.clone();
+                attempts.spawn(async move { client.to_any().await });
+            }
+            if let Ok(Some(ended)) = tokio::time::timeout(NEXT_ATTEMPT, attempts.join_next()).await {
+                return ended.unwrap_or(Err(ClientError::Closed));
             }
         }
     }
@@ -474,11 +494,15 @@ impl Client {
                 .map(|((_, address), slot)| (address.clone(), slot.clone()))
                 .collect()
         };
-        let open = slots.values().filter_map(|slot| {
+        let open = slots.iter().filter_map(|(address, slot)| {
             let mut place = slot.try_lock().ok()?;
-            place.open(config.connections_max_idle).cloned()
+            Some((address, place.open(config.connections_max_idle)?.clone()))
         });
-        if let Some(connection) = open.min_by_key(Connection::is_throttled) {
+        // A service in a node names only that node, which cannot fail without the service.
+        let rank = |(address, it): &(&String, Connection)| {
+            (it.is_throttled(), !config.bootstrap_servers.contains(address))
+        };
+        if let Some((_, connection)) = open.min_by_key(rank) {
             return Ok(connection);
         }
         let metadata = self.metadata();
@@ -531,6 +555,23 @@ impl Client {
     ) -> Result<T, ClientError> {
         self.retry(what, || async {
             let connection = self.to_controller().await?;
+            let response = connection.call(request, self.config().request_timeout).await?;
+            read(response).map_err(|error| ClientError::broker(what, error))
+        })
+        .await
+    }
+
+    /// The same for a query, on a connection of its own: while there is no controller it must not hold up other calls.
+    pub(crate) async fn query_controller<R: Request, T>(
+        &self,
+        what: &str,
+        request: &R,
+        read: impl Fn(R::Response) -> Result<T, BrokerError>,
+    ) -> Result<T, ClientError> {
+        self.retry(what, || async {
+            let connection = self
+                .to_address(self.to_controller().await?.address(), Use::Forwarded)
+                .await?;
             let response = connection.call(request, self.config().request_timeout).await?;
             read(response).map_err(|error| ClientError::broker(what, error))
         })

@@ -60,6 +60,10 @@ impl Connection {
         })
     }
 
+    pub(crate) fn address(&self) -> &str {
+        self.requests.address()
+    }
+
     /// Whether it can still be used.
     pub(crate) fn is_open(&self) -> bool {
         self.requests.is_open()

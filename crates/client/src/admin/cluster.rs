@@ -66,6 +66,19 @@ impl Client {
         .await
     }
 
+    /// Returns one of a broker's reports as JSON, or `None` if it has none of this name, as in Apache Kafka. Does not retry.
+    #[doc(hidden)]
+    pub async fn broker_report(&self, broker: i32, name: &str) -> Result<Option<bytes::Bytes>, ClientError> {
+        let request = DescribeClusterRequest {
+            report_name: name.into(),
+            ..DescribeClusterRequest::default()
+        };
+        let connection = self.to_broker(broker, Use::Calls).await?;
+        let response = connection.call(&request, self.config().request_timeout).await?;
+        super::checked(&format!("describing broker {broker}"), response.error_code)?;
+        Ok(Some(response.report_json).filter(|json| !json.is_empty()))
+    }
+
     /// Returns the API versions that a node supports.
     pub async fn api_versions(&self, node: &Broker) -> Result<Versions, ClientError> {
         let connection = self.to_address(&node.address(), Use::Calls).await?;

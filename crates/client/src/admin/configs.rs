@@ -281,12 +281,23 @@ impl Client {
         resources: &[ConfigResource],
         detail: ConfigDetail,
     ) -> Result<Outcomes<Vec<ConfigEntry>>, ClientError> {
+        self.describe_config_keys(resources, &[], detail).await
+    }
+
+    /// Like [`Client::describe_configs`], but returns only these keys, or all if there is none.
+    pub async fn describe_config_keys(
+        &self,
+        resources: &[ConfigResource],
+        keys: &[&str],
+        detail: ConfigDetail,
+    ) -> Result<Outcomes<Vec<ConfigEntry>>, ClientError> {
         let named = |resource: &ConfigResource| {
             let (resource_type, resource_name) = resource.on_wire();
             DescribeConfigsResource {
                 resource_type,
                 resource_name: resource_name.into(),
-                configuration_keys: None,
+                configuration_keys: (!keys.is_empty())
+                    .then(|| keys.iter().map(|key| (*key).into()).collect()),
             }
         };
         let request = DescribeConfigsRequest {

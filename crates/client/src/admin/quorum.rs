@@ -89,7 +89,7 @@ impl Client {
             }
             Ok(response)
         };
-        self.administer(what, request, read).await
+        self.query_controller(what, request, read).await
     }
 }
 

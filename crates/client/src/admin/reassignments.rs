@@ -105,7 +105,7 @@ impl Client {
             timeout_ms: self.timeout_ms(),
             topics,
         };
-        self.administer("listing partition reassignments", &request, |response| {
+        self.query_controller("listing partition reassignments", &request, |response| {
             BrokerError::check(response.error_code, response.error_message.as_deref())?;
             let mut moving = BTreeMap::new();
             for topic in response.topics {
