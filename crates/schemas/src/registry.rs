@@ -150,6 +150,23 @@ impl Registry {
         self.call(move |call| call.ask(method, &path, body)).await
     }
 
+    /// Returns the id of the Kafka cluster that stores the schemas.
+    pub async fn cluster_id(&self) -> Result<String, RegistryError> {
+        let response: Value = self.ask("GET", "/v1/metadata/id".to_owned(), None).await?;
+        Call::field(&response["scope"]["clusters"], "kafka-cluster")
+    }
+
+    /// Returns the compatibility level that is set for this subject itself, if any.
+    pub async fn compatibility_override(
+        &self,
+        subject: &str,
+    ) -> Result<Option<Compatibility>, RegistryError> {
+        match self.ask("GET", config_path(Some(subject)), None).await {
+            Err(error) if error.is_not_found() => Ok(None),
+            response => Call::field(&response?, "compatibilityLevel"),
+        }
+    }
+
     /// Lists all subjects.
     pub async fn subjects(&self) -> Result<Vec<String>, RegistryError> {
         self.ask("GET", "/subjects".to_owned(), None).await

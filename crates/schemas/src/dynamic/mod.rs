@@ -9,6 +9,7 @@ mod avro;
 mod json;
 mod pattern;
 mod protobuf;
+mod row;
 
 use serde_json::Value;
 
@@ -148,12 +149,46 @@ impl Codec {
 
     /// Decodes the payload that follows the schema id in a key or value to JSON.
     pub fn decode(&self, after_the_id: &[u8], style: Style) -> Result<Value, RegistryError> {
-        match &self.0 {
-            Language::Avro(types) => avro::decode(types, after_the_id, style),
-            Language::Json(_) => json::decode(after_the_id),
-            Language::Protobuf(file) => protobuf::decode(file, after_the_id, style),
+        if matches!(self.0, Language::Json(_)) {
+            return read_json(after_the_id);
         }
-        .map_err(briefly)
+        serde_json::from_str(&self.decode_to_text(after_the_id, style)?)
+            .map_err(|error| briefly(format!("cannot convert to JSON: {error}")))
+    }
+
+    /// Like [`Codec::decode`], but faster, and returns one line of JSON with the fields in their original order.
+    pub fn decode_to_text(&self, after_the_id: &[u8], style: Style) -> Result<String, RegistryError> {
+        let json = match &self.0 {
+            Language::Avro(types) => avro::decode(types, after_the_id, style),
+            // In valid JSON these can only be white space.
+            Language::Json(_) => json::decode(after_the_id).map(|_| {
+                after_the_id
+                    .iter()
+                    .copied()
+                    .filter(|it| !b"\r\n\t".contains(it))
+                    .collect()
+            }),
+            Language::Protobuf(file) => protobuf::decode(file, after_the_id, style),
+        };
+        String::from_utf8(json.map_err(briefly)?).map_err(|error| briefly(error.to_string()))
+    }
+
+    /// Converts an object of strings, such as a CSV row, to the types of the fields with the same names. An empty string is
+    /// null where the field allows that. `message` is as for [`Codec::encode`].
+    pub fn typed_row(&self, row: Value, message: Option<&str>) -> Value {
+        let Value::Object(cells) = row else { return row };
+        let typed = cells.into_iter().filter_map(|(name, cell)| {
+            let column = match &self.0 {
+                Language::Avro(types) => types.column(&name),
+                Language::Json(rules) => rules.column(&name),
+                Language::Protobuf(file) => protobuf::column(file, message, &name),
+            };
+            match (column, cell) {
+                (Some(column), Value::String(text)) => Some((name, column.value(text)?)),
+                (_, cell) => Some((name, cell)),
+            }
+        });
+        typed.collect()
     }
 
     /// Returns the fully qualified message name of a Protobuf payload, which [`Codec::encode`] needs to

@@ -9,6 +9,7 @@ use std::collections::HashMap;
 
 use serde_json::Value;
 
+use super::row::Column;
 use super::{Budget, MEMBER_BYTES, NAME_BYTES_MAX, Resolved, json};
 use logical::Logical;
 pub(super) use read::decode;
@@ -62,6 +63,28 @@ struct Parser {
 impl Types {
     pub(super) fn is_union(&self) -> bool {
         matches!(self.all[self.root].shape, Shape::Union(_))
+    }
+
+    /// How a column fills the field of its name.
+    pub(super) fn column(&self, name: &str) -> Option<Column> {
+        let Shape::Record(fields) = &self.all[self.root].shape else {
+            return None;
+        };
+        let place = &fields.iter().find(|field| field.name == name)?.of;
+        let branches = match &self.all[*place].shape {
+            Shape::Union(branches) => branches,
+            _ => std::slice::from_ref(place),
+        };
+        let shapes = || branches.iter().map(|place| &self.all[*place].shape);
+        Some(Column {
+            is_text: shapes().any(|it| {
+                matches!(
+                    it,
+                    Shape::String | Shape::Bytes | Shape::Fixed(_) | Shape::Enum(_)
+                )
+            }),
+            is_nullable: shapes().any(|it| matches!(it, Shape::Null)),
+        })
     }
 
     pub(super) fn new(resolved: &Resolved) -> Result<Types, String> {

@@ -9,6 +9,7 @@ use std::sync::{Arc, OnceLock};
 use jsonschema::{Draft, PatternOptions, Registry, Retrieve, Uri, Validator};
 use serde_json::{Map, Value};
 
+use super::row::Column;
 use super::{Budget, MEMBER_BYTES, OBJECT_BYTES, Resolved, TEXT_BYTES_MAX, VALUE_BYTES, pattern};
 
 const BASE: &str = "json-schema:///";
@@ -105,6 +106,34 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Value, String> {
 }
 
 impl Rules {
+    /// How a column fills the property of its name, if the schema gives that a type.
+    pub(super) fn column(&self, name: &str) -> Option<Column> {
+        let property = self.local(self.local(&self.root)["properties"].get(name)?);
+        let branches = ["oneOf", "anyOf"]
+            .into_iter()
+            .filter_map(|it| property[it].as_array())
+            .flatten();
+        let types = branches
+            .chain([property])
+            .filter_map(|it| self.local(it).get("type"));
+        let types = Vec::from_iter(
+            types.flat_map(|it| it.as_array().map_or(std::slice::from_ref(it), Vec::as_slice)),
+        );
+        let has = |name: &str| types.iter().any(|it| *it == name);
+        (!types.is_empty()).then(|| Column {
+            is_text: has("string"),
+            is_nullable: has("null"),
+        })
+    }
+
+    /// Follows one `$ref` within the schema.
+    fn local<'a>(&'a self, part: &'a Value) -> &'a Value {
+        part["$ref"]
+            .as_str()
+            .and_then(|it| self.root.pointer(it.strip_prefix('#')?))
+            .unwrap_or(part)
+    }
+
     pub(super) fn new(resolved: &Resolved) -> Result<Rules, String> {
         Ok(Rules {
             root: decode(resolved.text.as_bytes())?,

@@ -11,11 +11,12 @@ mod wire;
 use prost::Message;
 use prost_reflect::prost_types::Any;
 use prost_reflect::{
-    Cardinality, DynamicMessage, FileDescriptor, MessageDescriptor, ReflectMessage, SerializeOptions,
+    Cardinality, DynamicMessage, FileDescriptor, Kind, MessageDescriptor, ReflectMessage, SerializeOptions,
     Value as Datum,
 };
 use serde_json::Value;
 
+use super::row::Column;
 use super::{Budget, DEPTH_MAX, too_deep};
 use crate::formats::read_long;
 use crate::protobuf::indexes_of;
@@ -49,18 +50,21 @@ pub(super) fn message_at(file: &FileDescriptor, input: &mut &[u8]) -> Result<Mes
     find().ok_or_else(|| "the message index does not exist in the schema".to_owned())
 }
 
-pub(super) fn decode(file: &FileDescriptor, mut input: &[u8], style: super::Style) -> Result<Value, String> {
+pub(super) fn decode(
+    file: &FileDescriptor,
+    mut input: &[u8],
+    style: super::Style,
+) -> Result<Vec<u8>, String> {
     let mut budget = Budget::for_input(input.len());
     let message = read(message_at(file, &mut input)?, input, &mut budget, 0)?;
     let options = SerializeOptions::new()
         .skip_default_fields(false)
         .stringify_64_bit_integers(style != super::Style::Numbers);
     let mut json = Vec::new();
-    // By way of text, in which a float has its shortest digits.
+
     let written = message.serialize_with_options(&mut serde_json::Serializer::new(&mut json), &options);
-    drop(message);
     written
-        .and_then(|()| serde_json::from_slice(&json))
+        .map(|()| json)
         .map_err(|error| format!("cannot convert to JSON: {error}"))
 }
 
@@ -126,6 +130,25 @@ fn message_named(file: &FileDescriptor, name: Option<&str>) -> Result<MessageDes
     };
     let found = own(name).or_else(|| own(&format!("{}.{name}", file.package_name())));
     found.ok_or_else(|| format!("the schema has no message `{name}`"))
+}
+
+/// How a column fills the field of its name.
+pub(super) fn column(file: &FileDescriptor, message: Option<&str>, name: &str) -> Option<Column> {
+    let message = message_named(file, message).ok()?;
+    let field = message
+        .get_field_by_name(name)
+        .or_else(|| message.get_field_by_json_name(name))?;
+    let is_text = match field.kind() {
+        Kind::String | Kind::Bytes => true,
+        Kind::Message(of) => {
+            ["google.protobuf.StringValue", "google.protobuf.BytesValue"].contains(&of.full_name())
+        }
+        _ => false,
+    };
+    Some(Column {
+        is_text: is_text && !field.is_list(),
+        is_nullable: field.supports_presence(),
+    })
 }
 
 pub(super) fn encode(
