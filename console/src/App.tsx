@@ -6,7 +6,7 @@ import { Proposals } from "./changes";
 import { Keys } from "./Keys";
 import { Routes } from "./pages/Routes";
 import { Palette } from "./Palette";
-import { PLACES } from "./places";
+import { usePlaces } from "./permissions";
 import { type Session, SignIn } from "./SignIn";
 import { switchTheme, useTheme } from "./theme";
 import { Failure, Loaded, Page, Toasts, toast } from "./ui";
@@ -39,6 +39,7 @@ function signOut() {
 function Frame({ session }: { session: Session }) {
   const [here] = useLocation();
   const theme = useTheme();
+  const places = usePlaces();
   const main = useRef<HTMLElement>(null);
   const before = useRef(here);
   useEffect(() => {
@@ -59,7 +60,7 @@ function Frame({ session }: { session: Session }) {
         </Link>
         <Palette />
         <nav aria-label="Main">
-          {PLACES.map(({ name, href, icon }) => (
+          {places.map(({ name, href, icon }) => (
             <Link key={href} href={href} aria-current={`/${here.split("/")[1]}` === href ? "page" : undefined}>
               <svg className="icon" viewBox="0 0 16 16" aria-hidden>
                 <path d={icon} />

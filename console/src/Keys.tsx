@@ -1,21 +1,23 @@
 // The keys that work on every page, and the list of them.
 import { useEffect, useState } from "react";
 import { useLocation } from "wouter";
+import { usePlaces } from "./permissions";
 import { PLACES } from "./places";
 import { Dialog, isFree, useKey } from "./ui";
 
-const KEYS = [
+const keys = (places: typeof PLACES) => [
   ["Ctrl K", "Jump to a topic, a group or a page"],
   ["/", "Search this page"],
   ["n", "Create an item on this page"],
   ["↓ ↑ j k", "Next or previous table row"],
   ["Esc", "Close a dialog"],
-  ...PLACES.map(({ key, name }) => [`g ${key}`, `Go to ${name}`]),
+  ...places.map(({ key, name }) => [`g ${key}`, `Go to ${name}`]),
   ["?", "Show keyboard shortcuts"],
 ];
 
 export function Keys() {
   const [open, setOpen] = useState(false);
+  const places = usePlaces();
   const [, navigate] = useLocation();
   useKey("?", () => setOpen(true));
   useEffect(() => {
@@ -39,7 +41,7 @@ export function Keys() {
       {open && (
         <Dialog title="Keyboard shortcuts" onClose={() => setOpen(false)}>
           <ul className="choices">
-            {KEYS.map(([key, what]) => (
+            {keys(places).map(([key, what]) => (
               <li key={key}>
                 {what}
                 <kbd>{key}</kbd>

@@ -3,6 +3,7 @@ import { type KeyboardEvent as Pressed, useEffect, useMemo, useState } from "rea
 import { useLocation } from "wouter";
 import { useGet } from "./api";
 import { groupAddress, subjectAddress, topicAddress } from "./links";
+import { useHasSql } from "./permissions";
 import { PLACES } from "./places";
 import { Dialog } from "./ui";
 import { SELDOM, useView } from "./views";
@@ -11,7 +12,7 @@ const MOST = 12;
 const PAGES = new Map([
   ...PLACES.map(({ name, href }) => [name, href] as const),
   ...["Users", "ACLs", "Quotas"].map((name) => [name, `/security?tab=${name.toLowerCase()}`] as const),
-  ...["Brokers", "Quorum", "Disks", "Reassignments"].map(
+  ...["Brokers", "Replicas", "Quorum", "Disks", "Reassignments"].map(
     (name) => [name, `/cluster?tab=${name.toLowerCase()}`] as const,
   ),
 ]);
@@ -42,9 +43,10 @@ function useFound(text: string) {
   const topics = useView("/api/topics", undefined, SELDOM).data;
   const groups = useView("/api/groups", undefined, SELDOM).data;
   const subjects = useGet<string[]>("/registry/subjects").data;
+  const hasSql = useHasSql();
   return useMemo(() => {
     const sources: [string, Iterable<string> | undefined, (name: string) => string][] = [
-      ["page", PAGES.keys(), (name) => PAGES.get(name) ?? "/"],
+      ["page", [...PAGES.keys()].filter((name) => hasSql || name !== "SQL"), (name) => PAGES.get(name) ?? "/"],
       ["topic", topics?.topics, topicAddress],
       ["group", groups?.map((row) => row.group), groupAddress],
       ["subject", subjects, subjectAddress],
@@ -60,7 +62,7 @@ function useFound(text: string) {
       }
     }
     return ranks.flat().slice(0, MOST);
-  }, [text, topics, groups, subjects]);
+  }, [text, topics, groups, subjects, hasSql]);
 }
 
 function Choices({ onClose }: { onClose: () => void }) {

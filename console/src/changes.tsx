@@ -97,14 +97,16 @@ function Proposed({ title, change, onDone }: Proposal) {
 
 async function brief(change: Change): Promise<Brief> {
   const plan = await planned(change);
-  const steps = [
-    ...plan.steps.map(
-      ({ what, before, after }) => `${what}: ${before == null ? "" : `${before} → `}${after ?? "removed"}`,
-    ),
-    ...plan.offsets.map((it) => `${it.topic}-${it.partition}: ${count(it.before)} → ${count(it.offset)}`),
-  ];
-  const told = steps.length > 20 ? [...steps.slice(0, 20), "…"] : steps;
-  return { ...shown([plan]), steps: [plan.title, told.join(" · ")], apply: () => applied([plan]) };
+  const steps = plan.steps.map(
+    ({ what, before, after }) => `${what}: ${before == null ? "" : `${before} → `}${after ?? "removed"}`,
+  );
+  const told = steps.length > 20 ? [...steps.slice(0, 20), `and ${count(steps.length - 20)} more`] : steps;
+  return {
+    ...shown([plan]),
+    steps: [plan.title, ...told],
+    table: offsetsTable(plan.offsets),
+    apply: () => applied([plan]),
+  };
 }
 
 const STEPS: Column<Step>[] = [
@@ -115,11 +117,16 @@ const STEPS: Column<Step>[] = [
 
 const OFFSETS: Column<OffsetMove>[] = [
   { title: "Partition", cell: (move) => `${move.topic}-${move.partition}` },
-  numbers("Current offset", (move) => move.before),
+  numbers("Current offset", (move) => move.before, count, 135),
   numbers("New offset", (move) => move.offset),
   numbers("Current lag", (move) => move.lag_before),
   numbers("New lag", (move) => move.lag),
 ];
+
+const offsetsTable = (offsets: OffsetMove[]) =>
+  offsets.length > 0 && (
+    <Table label="Offsets" rows={offsets} columns={OFFSETS} rowKey={(move) => `${move.topic}-${move.partition}`} />
+  );
 
 function shown(plans: Plan[]): Shown {
   const [steps, offsets] = [plans.flatMap((plan) => plan.steps), plans.flatMap((plan) => plan.offsets)];
@@ -130,9 +137,7 @@ function shown(plans: Plan[]): Shown {
           <Table label="Changes" rows={steps} columns={STEPS} rowKey={(step) => JSON.stringify(step)} />
         </div>
       )}
-      {offsets.length > 0 && (
-        <Table label="Offsets" rows={offsets} columns={OFFSETS} rowKey={(move) => `${move.topic}-${move.partition}`} />
-      )}
+      {offsetsTable(offsets)}
     </>
   );
   const final = plans.find((plan) => plan.is_destructive);
@@ -196,9 +201,13 @@ export function ChangeForm({ title, change, onClose, onDone, wide, children }: F
       wide={wide}
       onClose={onClose}
       onSubmit={() => change && propose(title, change, done)}
-      actions={actions}
       beneath={
-        !isReviewed && <BriefPlan fields={change && JSON.stringify(change)} plan={() => brief(change!)} onDone={done} />
+        <BriefPlan
+          actions={actions}
+          fields={change && !isReviewed ? JSON.stringify(change) : null}
+          plan={() => brief(change!)}
+          onDone={done}
+        />
       }
     >
       {children}

@@ -32,7 +32,7 @@ const UNITS = [
 export function duration(ms: Maybe): string {
   if (ms == null) return NONE;
   const [size, unit] = UNITS.find(([size]) => ms >= size) ?? [1, "ms"];
-  return `${+(ms / size).toFixed(1)} ${unit}`;
+  return `${+(ms / size).toFixed(ms < 10 * size ? 1 : 0)} ${unit}`;
 }
 
 export const ago = (ms: Maybe) => (ms == null || ms < 0 ? NONE : `${duration(Math.max(0, Date.now() - ms))} ago`);
@@ -52,3 +52,11 @@ export const words = (name: string) =>
     .replace(/([a-z])([A-Z])/g, "$1 $2")
     .replace(/[_-]/g, " ")
     .toLowerCase();
+
+/** The browser's offset at a moment, as `UTC` or `UTC+05:30`. */
+export function zone(ms: number = Date.now()): string {
+  const minutes = -new Date(ms).getTimezoneOffset();
+  return minutes
+    ? `UTC${minutes < 0 ? "-" : "+"}${new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16)}`
+    : "UTC";
+}

@@ -17,3 +17,4 @@ export const subjectAddress = (name: string) => `/schemas/${segment(name)}`;
 export const TopicLink = ({ name }: { name: string }) => <Link href={topicAddress(name)}>{name}</Link>;
 export const GroupLink = ({ name }: { name: string }) => <Link href={groupAddress(name)}>{name || "(no name)"}</Link>;
 export const SubjectLink = ({ name }: { name: string }) => <Link href={subjectAddress(name)}>{name}</Link>;
+export const BrokerLink = ({ id }: { id: number }) => <Link href={`/cluster/${id}`}>Broker {id}</Link>;

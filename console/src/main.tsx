@@ -5,6 +5,7 @@ import { Router } from "wouter";
 import "uplot/dist/uPlot.min.css";
 import "./style.css";
 import "./layout.css";
+import "./operations.css";
 import { queries } from "./api";
 import { App } from "./App";
 

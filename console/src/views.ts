@@ -4,6 +4,8 @@ import type { Gets, Posts } from "./api/routes";
 
 /** How often a page asks again, in milliseconds. */
 export const OFTEN = 5000;
+/** As often as brokers sample their metrics. */
+export const SAMPLED = 10_000;
 export const SELDOM = 30_000;
 
 const within = (route: string) => route.slice("/api".length);

@@ -14,7 +14,7 @@ function fromDisk(route) {
 }
 
 export async function newPage(browser, { origin }) {
-  const viewport = { width: 1360, height: 860 };
+  const viewport = { width: 1280, height: 720 };
   const page = await browser.newPage({ baseURL: `${origin}/ui/`, viewport, timezoneId: "UTC" });
   if (FRESH) await page.route(/\/ui\/app\.(js|css)$/, fromDisk);
   return page;

@@ -32,7 +32,7 @@ drive("a form applies what can be undone, and nothing else", async (page) => {
   await page.getByTitle("Change retention.ms").click();
   await fill(page, { Value: "1 h" });
   await page.getByText("→ 3600000").waitFor();
-  assert(await page.getByRole("button", { name: "Apply now" }).isDisabled());
+  assert.equal(await page.getByRole("button", { name: "Apply now" }).count(), 0);
   await look(page, "brief-plan");
   await fill(page, { Value: "30d" });
   await press(page, "Apply now");
@@ -121,6 +121,6 @@ drive("a plan that somebody has overtaken is made anew, and not applied", async 
   await press(page, "Apply now");
   await page.getByText("No changes applied").waitFor();
   await page.getByText("permanently deleted").waitFor();
-  assert(await page.getByRole("button", { name: "Apply now" }).isDisabled());
+  assert.equal(await page.getByRole("button", { name: "Apply now" }).count(), 0);
   assert.equal((await kept())["retention.ms"], "-1");
 });

@@ -19,9 +19,12 @@ export const cluster = new Cluster();
 let browser;
 
 /** Starts the nodes and the browser for the tests of a file, and then has the cluster prepared. */
-export function onCluster({ settings, secured, prepare } = {}) {
+export function onCluster({ settings, secured, count, prepare } = {}) {
   before(async () => {
-    [browser] = await Promise.all([launch(), cluster.start({ settings: { ...SETTINGS, ...settings }, secured })]);
+    [browser] = await Promise.all([
+      launch(),
+      cluster.start({ settings: { ...SETTINGS, ...settings }, secured, count }),
+    ]);
     await prepare?.();
   });
   after(() => Promise.all([browser?.close(), cluster.stop()]));

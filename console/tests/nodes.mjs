@@ -86,6 +86,7 @@ export class Cluster {
         "group.initial.rebalance.delay.ms": 0,
         "console.listener": `http://127.0.0.1:${node.web}`,
         "schema.registry.listener": `http://127.0.0.1:${node.web}`,
+        "broker.rack": `zone-${"abc"[node.id - 1]}`,
         ...node.settings,
         "advertised.listeners": node.settings.listeners,
         listeners: `${node.settings.listeners},CONTROLLER://127.0.0.1:${node.controller}`,
@@ -108,8 +109,8 @@ export class Cluster {
     node.process = this.spawn(["server", node.file]);
   }
 
-  async stopNode(node) {
-    node.process.kill();
+  async stopNode(node, signal) {
+    node.process.kill(signal);
     await once(node.process, "exit");
   }
 

@@ -38,11 +38,13 @@ function order() {
 async function work(cluster) {
   for (const [topic, partitions] of Object.entries(TOPICS)) {
     await cluster.run(`topic create ${topic} -p ${partitions}`);
-    if (topic !== "orders") await cluster.run(`perf produce ${topic} -k 500 -s 240 -n ${upTo(partitions * 400)}`);
+    if (topic !== "orders")
+      await cluster.run(`perf produce ${topic} -k 500 -s 240 -n ${upTo(partitions * 400)} -X client.id=import`);
   }
-  const writer = cluster.spawn("produce orders -i json");
-  cluster.spawn("perf produce page-views -r 240 -s 400 -k 500");
-  cluster.spawn("perf produce payments -r 25 -s 240 -k 500");
+  await cluster.run("topic alter invoices -c min.insync.replicas=3");
+  const writer = cluster.spawn("produce orders -i json -X client.id=checkout");
+  cluster.spawn("perf produce page-views -r 240 -s 400 -k 500 -X client.id=storefront");
+  cluster.spawn("perf produce payments -r 25 -s 240 -k 500 -X client.id=checkout");
   cluster.spawn("consume page-views payments -g analytics -X group.protocol=consumer");
   let tick = 0;
   const some = () => Array.from({ length: 40 + 25 * Math.sin(tick++ / 12) + upTo(10) }, order).join("");
@@ -70,7 +72,6 @@ try {
   const press = (name) => page.getByRole("button", { name, exact: true }).click();
   mkdirSync(FOLDER, { recursive: true });
   for (const [name, address, steps] of [
-    ["overview", "", () => page.locator("canvas").first().waitFor()],
     ["topics", "topics", () => page.getByText(/\d\/s/).first().waitFor()],
     [
       "messages",
@@ -79,7 +80,17 @@ try {
     ],
     ["group", "groups/billing", () => page.locator("canvas").waitFor()],
     ["plan", "groups/billing", () => press("Reset offsets").then(() => press("Review"))],
-    ["cluster", "cluster", () => page.getByText("active controller").waitFor()],
+    ["flow", "flow", () => page.getByText("storefront").waitFor()],
+    ["broker", "cluster/2", () => page.locator("canvas").first().waitFor()],
+    [
+      "overview",
+      "",
+      () =>
+        cluster
+          .stopNode(cluster.nodes[2], "SIGKILL")
+          .then(() => Promise.all(["Broker 3 fenced", "offline (id 3)"].map((text) => page.getByText(text).waitFor()))),
+    ],
+    ["cluster", "cluster?tab=replicas", () => page.getByText("Rack zone-a").waitFor()],
   ]) {
     await page.goto(address);
     await steps();

@@ -75,13 +75,17 @@ drive("who may read one topic sees no other, and changes nothing", async (page) 
   await page.goto("topics");
   await signIn(page, "bob");
   await row(page, "news").waitFor();
-  for (const name of ["Overview", "Groups", "Transactions", "Schemas", "Security", "Cluster", "Topics"]) {
+  for (const name of ["Overview", "Groups", "Transactions", "Schemas", "Data flow", "Cluster", "Topics"]) {
     await follow(page.getByRole("navigation", { name: "Main" }), name);
     await page.getByRole("heading", { name, level: 1 }).waitFor();
     await page.locator(".loading").first().waitFor({ state: "detached" });
-    if (["Overview", "Security"].includes(name)) await look(page, `denied-${name.toLowerCase()}`);
-    assert.doesNotMatch(await page.content(), /salaries|alice|Page failed to load/);
+    if (["Overview", "Cluster"].includes(name)) await look(page, `denied-${name.toLowerCase()}`);
+    assert.doesNotMatch(
+      await page.content(),
+      /salaries|alice|Page failed to load|Access denied|AUTHORIZATION|Retry|Elect/,
+    );
   }
+  assert.equal(await page.getByRole("link", { name: "Security" }).count(), 0);
   await follow(page, "news");
   await row(page, "for all").waitFor();
   assert.equal(await page.getByRole("button", { name: "Delete", exact: true }).count(), 0);

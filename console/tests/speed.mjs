@@ -1,33 +1,18 @@
 // A campaign for a quiet machine: what the console costs and how fast it is, beside the goals. A miss ends it with 1.
 // Arguments name the parts to run. SHORT shortens every measurement to about so long, to see that it works.
 import { execFileSync } from "node:child_process";
-import { readFileSync, readdirSync } from "node:fs";
 import { get } from "node:http";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { launch, newPage } from "./browser.mjs";
+import { costOf, median, report, seconds, shown, timed } from "./measure.mjs";
 import { Cluster, PATIENCE } from "./nodes.mjs";
+import { avro, scale } from "./scale.mjs";
 
 const RATE = 10_000;
 const ROUNDS = 5;
 /** A browser draws 60 at most. */
 const FRAMES = 58;
-
-const seconds = (usual) => Math.min(usual, Number(process.env.SHORT ?? usual));
-const median = (figures) => figures.toSorted((a, b) => a - b)[figures.length >> 1];
-const shown = (figure) => figure.toLocaleString("en", { maximumFractionDigits: figure < 100 ? 1 : 0 });
-
-/** The tab makes it a row of the ledger. */
-function report(text, goal, isMet = true) {
-  console.log(`\t${text}${goal ? `; goal: ${goal}` : ""}${isMet ? "" : "; MISSED"}`);
-  if (!isMet) process.exitCode = 1;
-}
-
-async function timed(work) {
-  const began = performance.now();
-  await work();
-  return performance.now() - began;
-}
 
 /** Scrolls at each frame, by the wheel at 6,000 pixels a second or by the bar from top to bottom. Runs in the page. */
 async function scroll(table, { by, ms }) {
@@ -56,15 +41,6 @@ async function scrolled(what, table) {
       rate >= FRAMES && reached > 40,
     );
   }
-}
-
-/** Whole processes: what their threads have run in milliseconds, and their memory in MiB. */
-function costOf({ nodes: [{ process }] }) {
-  const read = (name) => readFileSync(`/proc/${process.pid}/${name}`, "utf8");
-  const threads = readdirSync(`/proc/${process.pid}/task`);
-  const ran = threads.reduce((sum, thread) => sum + parseInt(read(`task/${thread}/schedstat`)), 0) / 1e6;
-  const memory = (name) => Number(read("status").match(`${name}:\\s+(\\d+)`)[1]) / 1024;
-  return { ran, own: memory("RssAnon"), resident: memory("VmRSS") };
 }
 
 /** The heap may get huge pages of 2 MiB, which hide what is used of them: a second pair of nodes goes without. */
@@ -228,7 +204,7 @@ try {
 const [cluster, browser] = await Promise.all([new Cluster().start({ count: 1 }), launch()]);
 const chosen = process.argv.slice(2);
 try {
-  for (const [name, part] of Object.entries({ idle, first: firstPage, million, tail, topics })) {
+  for (const [name, part] of Object.entries({ idle, first: firstPage, million, tail, avro, scale, topics })) {
     if (!chosen.length || chosen.includes(name)) await part(cluster, browser);
   }
 } finally {

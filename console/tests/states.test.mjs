@@ -37,8 +37,16 @@ drive("an hour of figures is drawn", async (page) => {
     { title: "Traffic", unit: "bytes_per_second", series: [series("in", 2 ** 20), series("out", 2 ** 22)] },
     { title: "Produce time", unit: "milliseconds", series: [series("p99", 4)] },
   ];
-  await answer(page, "node", () => ({
-    json: { node: 1, version: "1.0.0", started_ms: times_ms[0], times_ms, charts, facts: [] },
+  await answer(page, "activity", () => ({
+    json: {
+      brokers: [1],
+      missing_brokers: [],
+      versions: ["1.0.0"],
+      events_since_ms: times_ms[0],
+      times_ms,
+      charts,
+      events: [],
+    },
   }));
   await page.goto("");
   await page.getByText("out 4 MiB/s").waitFor();

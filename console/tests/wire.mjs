@@ -67,3 +67,27 @@ export async function joinStreams(cluster, group, topic) {
   const rest = join(list(), list(), list(), compact("process-1"), [0xff], list(), NULL, NULL, [0], NO_TAGS);
   await askWhoServes(cluster, 88, 0, join(NO_TAGS, member, topology, rest), 5);
 }
+
+/** Gives each classic group one member, which has partition 0 of its topic and stays for half an hour without a heartbeat. */
+export async function joinGroups(cluster, groups, topics) {
+  const bytes = (...parts) => join(int(4, join(...parts).length), ...parts);
+  for (const [n, group] of groups.entries()) {
+    const topic = join(int(2, 0), int(4, 1), string(topics[n]));
+    const found = await ask(cluster.nodes[0].port, 10, 0, string(group));
+    const port = found.readInt32BE(found.length - 4);
+    const protocols = join(string("consumer"), int(4, 1), string("range"), bytes(topic, int(4, -1)));
+    const joined = await ask(
+      port,
+      11,
+      2,
+      join(string(group), int(4, 1_800_000), int(4, 60_000), string(""), protocols),
+    );
+    assert.equal(joined.readInt16BE(4), 0);
+    const [generation, leader] = [joined.subarray(6, 10), joined.subarray(17, 19 + joined.readInt16BE(17))];
+    const assignment = bytes(topic, int(4, 1), int(4, 0), int(4, -1));
+    assert.equal(
+      (await ask(port, 14, 0, join(string(group), generation, leader, int(4, 1), leader, assignment))).readInt16BE(),
+      0,
+    );
+  }
+}

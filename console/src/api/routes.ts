@@ -14,6 +14,13 @@ export interface Gets {
   "/api/cluster": { query: undefined; answer: V.ClusterPage };
   /** Null where the console runs outside a node; 403 for who may not describe the cluster. */
   "/api/node": { query: undefined; answer: V.NodeReport | null };
+  /** The user's operations on the cluster. */
+  "/api/permissions": { query: undefined; answer: string[] };
+  "/api/activity": { query: undefined; answer: V.ClusterActivity };
+  "/api/broker": { query: { id: string }; answer: V.BrokerPage };
+  /** Of the topics whose name contains the text. */
+  "/api/placement": { query: { topic: string }; answer: V.ReplicaMap };
+  "/api/flows": { query: undefined; answer: V.Flows };
   "/api/topics": { query: undefined; answer: V.TopicNames };
   "/api/topic": { query: Named; answer: V.TopicPage };
   "/api/topic/readers": { query: Named; answer: V.Readers };

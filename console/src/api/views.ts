@@ -57,6 +57,33 @@ export type Broker = { id: number, address: string, rack: string | null,
 fenced: boolean, leads: number, copies: number, };
 
 /**
+ * A client that a broker has served in the last hour.
+ */
+export type BrokerClient = { client_id: string, principal: string, host: string, software: string | null, connections: number, produced_bytes: number,
+/**
+ * When it last produced to each topic.
+ */
+produced_ms: { [key in string]: number }, };
+
+/**
+ * All about one broker.
+ */
+export type BrokerPage = { broker: Broker,
+/**
+ * False if it is fenced or timed out.
+ */
+responds: boolean,
+/**
+ * `leader`, `voter` or `observer`.
+ */
+quorum_role: string | null, replicas: Array<BrokerReplica>, log_dirs: Array<LogDir>, report: NodeReport | null, clients: Array<BrokerClient> | null, left_out: Array<LeftOut>, };
+
+/**
+ * A replica on a broker.
+ */
+export type BrokerReplica = { topic: string, partition: number, state: ReplicaState, leader: number | null, bytes: number | null, };
+
+/**
  * Something to be done to a cluster. It is planned first; what is applied is the `change` of that plan.
  */
 export type Change = { "kind": "create_topic", topic: string, partitions?: number, replication_factor?: number, settings: { [key in string]: string }, } | { "kind": "clone_topic", from: string, topic: string, } | { "kind": "add_partitions", topic: string, partitions: number, } | { "kind": "empty_topic", topic: string,
@@ -128,6 +155,27 @@ export type Cluster = {
 cluster: string, features: { [key in string]: number }, brokers: Array<Broker>, };
 
 /**
+ * The last hour of all brokers together.
+ */
+export type ClusterActivity = {
+/**
+ * The brokers that the charts include.
+ */
+brokers: Array<number>,
+/**
+ * Those that are offline or have no report, as in Apache Kafka.
+ */
+missing_brokers: Array<number>, versions: Array<string>, times_ms: Array<number>, charts: Array<Chart>,
+/**
+ * The newest first.
+ */
+events: Array<Event>,
+/**
+ * When the broker that reported the events started.
+ */
+events_since_ms: number | null, };
+
+/**
  * The nodes, their disks, and what moves between them.
  */
 export type ClusterPage = { cluster: Cluster, quorum: Quorum | null, log_dirs: Array<LogDir>, moves: Array<Move>, throttles: Array<Throttle>, left_out: Array<LeftOut>, };
@@ -147,6 +195,15 @@ mechanism: string, iterations: number, };
 export type DirMove = { broker: number, from: string, to: string, };
 
 /**
+ * What an incident does to clients. A partition counts only under its worst effect.
+ */
+export type Effect = { severity: Severity, text: string,
+/**
+ * The first few, with users' topics before internal ones.
+ */
+topics: Array<string>, more_topics: number, };
+
+/**
  * Which records of which topic go.
  */
 export type Emptying = {
@@ -158,6 +215,15 @@ id: string,
  * Whether the plan has said that its policy is widened for the while.
  */
 is_compacted: boolean, before: Array<Position>, };
+
+/**
+ * A fencing, an election, an ISR change or a step of a reassignment.
+ */
+export type Event = { at_ms: number, severity: Severity, text: string,
+/**
+ * The first few that it affected.
+ */
+topics: Array<string>, };
 
 /**
  * A figure, or words.
@@ -178,13 +244,34 @@ is_trouble: boolean, };
 export type Facts = { title: string, facts: Array<Fact>, };
 
 /**
+ * Which clients write and which groups read topics.
+ */
+export type Flows = {
+/**
+ * Those with a producer or a group.
+ */
+topics: Array<TopicFlow>,
+/**
+ * Whether every online broker has reported its clients.
+ */
+has_all_producers: boolean, left_out: Array<LeftOut>, };
+
+/**
  * A group with its members, and how far it is.
  */
 export type Group = { group: string,
 /**
  * `classic`, `consumer`, `share` or `streams`.
  */
-type: string, state: string, assignor: string, coordinator: number, lag: number | null, members: Array<Member>, partitions: Array<GroupPartition>,
+type: string, state: string, assignor: string, coordinator: number, lag: number | null,
+/**
+ * The age of the oldest unread record. Only the console measures it.
+ */
+lag_ms?: number,
+/**
+ * By how many records a second the lag has recently grown.
+ */
+lag_trend?: number, members: Array<Member>, partitions: Array<GroupPartition>,
 /**
  * Of a streams group, by their ids.
  */
@@ -202,6 +289,10 @@ export type GroupPartition = { topic: string, partition: number,
  * What is committed; of a share group, its start offset.
  */
 offset: number | null, end: number | null, lag: number | null,
+/**
+ * The age of the oldest unread record. Only the console measures it.
+ */
+lag_ms?: number,
 /**
  * Who reads it; null in a share group.
  */
@@ -223,6 +314,14 @@ type: string, state: string, protocol_type: string,
  * Records still to be read; null without offsets, and in the console's bare list.
  */
 lag: number | null,
+/**
+ * The age of the oldest unread record. Only the console measures it.
+ */
+lag_ms?: number,
+/**
+ * By how many records a second the lag has recently grown.
+ */
+lag_trend?: number,
 /**
  * Only among the console's figures.
  */
@@ -287,6 +386,15 @@ export type History = {
 times_ms: Array<number>, values: Array<number>, };
 
 /**
+ * A cause, with its effects.
+ */
+export type Incident = { severity: Severity, cause: string, advice: string, brokers: Array<number>,
+/**
+ * The worst first.
+ */
+effects: Array<Effect>, };
+
+/**
  * A place that has a value for a setting.
  */
 export type Layer = { from: string, source_name: string, name: string, value: string | null, };
@@ -298,7 +406,11 @@ export type LeftOut = {
 /**
  * The name of the field that is empty for it.
  */
-part: string, reason: string, };
+part: string, reason: string,
+/**
+ * Whether the user lacks an ACL for it.
+ */
+denied: boolean, };
 
 /**
  * A log directory of a broker.
@@ -349,7 +461,7 @@ bytes: number, held_up_by: string | null, };
 export type Names = { names: Array<string>, };
 
 /**
- * What only the node that serves the console knows of itself.
+ * What only a node itself knows.
  */
 export type NodeReport = { node: number, version: string, started_ms: number,
 /**
@@ -359,7 +471,15 @@ times_ms: Array<number>, charts: Array<Chart>,
 /**
  * Of disks, journals, recovery, scrubbing.
  */
-facts: Array<Facts>, };
+facts: Array<Facts>,
+/**
+ * Its clock when it wrote this.
+ */
+now_ms: number, open_files: number | null, open_files_max: number | null,
+/**
+ * What it has seen happen in the cluster, the newest first.
+ */
+events: Array<Event>, };
 
 /**
  * A log directory that is out of use.
@@ -387,6 +507,10 @@ lag: number | null, };
  * The first page. Topics, partitions and groups are counted as far as one may describe them.
  */
 export type Overview = { cluster: Cluster, topics: number, groups: number | null, health: Health | null,
+/**
+ * The causes of what `health` lists, the worst first.
+ */
+incidents: Array<Incident>,
 /**
  * What the user may do to the cluster, in the words of ACLs; null where that is not told.
  */
@@ -427,6 +551,19 @@ upload_lag_bytes: number | null, };
  * A password. It comes back empty in a plan's `change`: who applies that puts it in again.
  */
 export type Password = string;
+
+/**
+ * A broker's share of a placement.
+ */
+export type PlacedBroker = {
+/**
+ * Its counts are of the chosen topics.
+ */
+broker: Broker,
+/**
+ * The first few hundred, with unhealthy partitions first.
+ */
+replicas: Array<BrokerReplica>, };
 
 /**
  * The brokers that a partition is to be on; the first is its preferred leader.
@@ -519,6 +656,20 @@ export type Replica = { partition: number, broker: number, log_dir: string, byte
 lag: number | null, };
 
 /**
+ * Where the replicas of some topics are.
+ */
+export type ReplicaMap = { brokers: Array<PlacedBroker>, partitions: number,
+/**
+ * Partitions whose replicas are all in one rack, in a cluster with several.
+ */
+in_one_rack: number, };
+
+/**
+ * The worst first.
+ */
+export type ReplicaState = "offline" | "out_of_sync" | "leader" | "follower";
+
+/**
  * Where a group is to go.
  */
 export type ResetTo = { "kind": "earliest" } | { "kind": "latest" } | { "kind": "time", ms: number, } | { "kind": "offset", offset: number, } | { "kind": "shift", by: number, } | { "kind": "exact", offsets: Array<Position>, };
@@ -571,6 +722,11 @@ takes?: string,
 layers?: Array<Layer>, };
 
 /**
+ * The worst first.
+ */
+export type Severity = "error" | "warning" | "info";
+
+/**
  * One thing that changes.
  */
 export type Step = { what: string,
@@ -620,6 +776,11 @@ export type Topic = { topic: string, id: string, internal: boolean,
 settings: { [key in string]: string | null }, partitions: Array<Partition>, };
 
 /**
+ * The producers and the groups of one topic.
+ */
+export type TopicFlow = { topic: string, producers: Array<TopicProducer>, groups: Array<GroupRow>, };
+
+/**
  * The names of all topics that one may describe, sorted.
  */
 export type TopicNames = {
@@ -646,6 +807,11 @@ operations: Array<string> | null,
 rate: number | null, left_out: Array<LeftOut>, };
 
 /**
+ * A client that has produced to a topic in the last hour.
+ */
+export type TopicProducer = { client_id: string, principal: string, last_ms: number, };
+
+/**
  * A topic in a list. A figure is null where a leader does not tell it.
  */
 export type TopicRow = { topic: string, partitions: number, replication_factor: number,
@@ -661,6 +827,14 @@ bytes: number | null, internal: boolean,
  * Partitions with copies that are not in sync.
  */
 under_replicated: number,
+/**
+ * Partitions without a leader.
+ */
+offline: number,
+/**
+ * Partitions with a leader that rejects acks=all.
+ */
+under_min_isr: number,
 /**
  * The sum of the partitions' end offsets.
  */

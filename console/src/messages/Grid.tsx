@@ -12,7 +12,7 @@ import {
   useState,
 } from "react";
 import type { Row } from "../api/messages";
-import { bytes, preciseTime } from "../format";
+import { bytes, preciseTime, zone } from "../format";
 import { useKey } from "../ui";
 import type { Feed } from "./feeds";
 import { placeOf } from "./view";
@@ -177,7 +177,11 @@ export function Grid({ feed, columns, open, onOpen, onAct, isCompacted, selected
             <div role="columnheader">
               <span className="unseen">Selected</span>
             </div>
-            {["Time", "Partition", "Offset", "Key"].map(title)}
+            <div role="columnheader" className="time">
+              <span className="date">Time, </span>
+              {zone()}
+            </div>
+            {["Partition", "Offset", "Key"].map(title)}
             {columns.map((path, n) => (
               <div key={n} role="columnheader" title={path}>
                 {path.replace(/^value\./, "")}
@@ -228,7 +232,7 @@ const Line = memo(function Line({ id, index, row, marks, isSelected, isCompacted
           <div role="gridcell" className="pick">
             <input type="checkbox" tabIndex={-1} aria-label={`Select ${placeOf(row)}`} checked={isSelected} readOnly />
           </div>
-          {cell("time", preciseTime(row.timestamp))}
+          <Time ms={row.timestamp} />
           {cell("partition", row.partition)}
           {cell("offset", row.offset)}
           {cell("key", row.key)}
@@ -252,3 +256,15 @@ const Line = memo(function Line({ id, index, row, marks, isSelected, isCompacted
     </div>
   );
 });
+
+/** Beside an open message there is no space for the date. */
+function Time({ ms }: { ms: number }) {
+  const text = preciseTime(ms);
+  const split = text.indexOf(" ") + 1;
+  return (
+    <div role="gridcell" className="time">
+      <span className="date">{text.slice(0, split)}</span>
+      {text.slice(split)}
+    </div>
+  );
+}

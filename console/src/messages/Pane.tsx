@@ -6,7 +6,7 @@ import { get, path, query } from "../api";
 import type { Detail, Shown } from "../api/messages";
 import type { Change as Planned } from "../api/views";
 import { propose } from "../changes";
-import { bytes, preciseTime } from "../format";
+import { bytes, preciseTime, zone } from "../format";
 import { Badge, CopyButton, Facts, Loaded, Notice, useSettled } from "../ui";
 import { coloured, dump, isJson } from "./text";
 import { type Change, FORMATS, messagesOf } from "./view";
@@ -31,13 +31,17 @@ export const Pane = memo(function Pane(props: Props) {
   const at = messagesOf(topic) + path`/at/${partition}/${offset}`;
   const to = at + query({ key_format: keyFormat, value_format: valueFormat });
   const detail = useQuery({ queryKey: [to], queryFn: ({ signal }) => get<Detail>(to, signal), gcTime: 0 });
+  const [isExpanded, setExpanded] = useState(false);
   return (
-    <section className="pane stack" aria-label="Message" tabIndex={0}>
+    <section className={isExpanded ? "pane stack expanded" : "pane stack"} aria-label="Message" tabIndex={0}>
       <div className="row">
         <h2>
           Partition {partition}, offset {offset}
         </h2>
-        <button type="button" className="quiet end" aria-label="Close message" onClick={() => change({ at: "" })}>
+        <button type="button" className="small end" aria-pressed={isExpanded} onClick={() => setExpanded(!isExpanded)}>
+          Expand
+        </button>
+        <button type="button" className="small" aria-label="Close message" onClick={() => change({ at: "" })}>
           ✕
         </button>
       </div>
@@ -47,23 +51,9 @@ export const Pane = memo(function Pane(props: Props) {
           const there = origin?.partition != null && origin.offset != null && `${origin.partition}:${origin.offset}`;
           return (
             <>
-              <div className="row">
-                <button type="button" className="small" onClick={() => onAgain(`${partition}:${offset}`)}>
-                  Produce again
-                </button>
-                <button type="button" className="small" onClick={() => onEdit(detail)}>
-                  Edit and resend
-                </button>
-                {key && !key.masked && key.text.length < 2000 && (
-                  <button type="button" className="small" onClick={() => change({ key: key.text })}>
-                    Filter by this key
-                  </button>
-                )}
-                <CopyButton label="Copy link" text={() => location.href} />
-              </div>
               <Facts
                 facts={{
-                  Timestamp: preciseTime(detail.timestamp),
+                  Timestamp: `${preciseTime(detail.timestamp)} ${zone(detail.timestamp)}`,
                   Origin: origin ? (
                     <Link href={path`/topics/${origin.topic}` + query({ at: there || null })}>
                       {origin.topic} {there}
@@ -71,8 +61,8 @@ export const Pane = memo(function Pane(props: Props) {
                   ) : undefined,
                 }}
               />
-              <Part name="Key" part={key} download={`/api${at}/key`} />
               <Part name="Value" part={value} download={`/api${at}/value`} />
+              <Part name="Key" part={key} download={`/api${at}/key`} />
               <h3>Headers</h3>
               {headers.length === 0 ? (
                 <p className="muted">None</p>
@@ -87,6 +77,20 @@ export const Pane = memo(function Pane(props: Props) {
                 </dl>
               )}
               <Deleting {...props} detail={detail} />
+              <div className="row actions">
+                <button type="button" className="small" onClick={() => onAgain(`${partition}:${offset}`)}>
+                  Produce again
+                </button>
+                <button type="button" className="small" onClick={() => onEdit(detail)}>
+                  Edit and resend
+                </button>
+                {key && !key.masked && key.text.length < 2000 && (
+                  <button type="button" className="small" onClick={() => change({ key: key.text })}>
+                    Filter by this key
+                  </button>
+                )}
+                <CopyButton label="Copy link" text={() => location.href} />
+              </div>
             </>
           );
         }}

@@ -7,7 +7,7 @@ import { type Version, versionPath } from "../pages/registry";
 import { type Brief, BriefPlan, Checkbox, Dialog, Notice, PlanDialog, Select, TextArea, TextField } from "../ui";
 import { example } from "./example";
 import { FileField } from "./FileField";
-import { exportedLine, splitWarnings, type Written } from "./lines";
+import { exportedLine, exportedPart, splitWarnings, type Written } from "./lines";
 import { hasFields } from "./Pane";
 import { packed, pretty } from "./text";
 import { messagesOf } from "./view";
@@ -41,8 +41,12 @@ function editable(part: Shown | null): Input {
 
 /** Lines as the export and `gracchus consume -o json` write them. */
 function imported(text: string, like: Draft): Draft[] {
-  const read = (it: Written, like: Input): Input => {
+  const read = (it: Written, like: Input, schema_id?: number): Input => {
     if (it == null) return input("null");
+    // `gracchus consume` exports encoded bytes, which start with a zero.
+    if (typeof it === "string" && it.startsWith("\0")) return input("text", it);
+    if (typeof it === "string" && schema_id != null && like.encoding !== "schema")
+      return { ...input("schema", it), schema_id };
     if (typeof it === "string") return like.encoding === "schema" ? { ...like, text: it } : input("text", it);
     if (typeof it.base64 === "string" && Object.keys(it).length === 1) return input("base64", it.base64);
     throw new Error('a key or value must be a string, null or {"base64": ".."}');
@@ -55,8 +59,8 @@ function imported(text: string, like: Draft): Draft[] {
       return [
         {
           ...like,
-          key: read(line.key, like.key),
-          value: read(line.value, like.value),
+          key: read(exportedPart(line, "key"), like.key, line.key_schema_id),
+          value: read(exportedPart(line, "value"), like.value, line.value_schema_id),
           headers: [...headers, ...like.headers],
         },
       ];
@@ -205,7 +209,9 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
   );
   const isBegun = original || draft.value.text || draft.value.encoding === "null";
   const fields = isBegun ? JSON.stringify([draft, target, amount]) : null;
-  const beneath = !isPlanning && <BriefPlan verb="Produce" fields={fields} plan={plan} onDone={done} />;
+  const beneath = (
+    <BriefPlan verb="Produce" actions={actions} fields={isPlanning ? null : fields} plan={plan} onDone={done} />
+  );
   return (
     <>
       <Dialog
@@ -213,7 +219,6 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
         wide
         onClose={onClose}
         onSubmit={() => setPlanning(true)}
-        actions={actions}
         beneath={beneath}
       >
         {(original?.key?.masked || original?.value?.masked) && (

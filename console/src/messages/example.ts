@@ -8,6 +8,7 @@ interface Node {
   fields?: Node[];
   symbols?: string[];
   logicalType?: string;
+  size?: number;
   default?: unknown;
   properties?: Record<string, Node>;
   enum?: unknown[];
@@ -41,11 +42,20 @@ function ofJson(root: Schema): unknown {
         schema.find((it) => it !== "null"),
         depth,
       );
-    const said = schema.default ?? schema.const ?? schema.enum?.[0] ?? schema.minimum;
+    // Avro writes the default of bytes and decimals in an encoding of its own.
+    const isBinary =
+      schema.default != null &&
+      /"(bytes|fixed)"/.test(
+        JSON.stringify(typeof schema.type === "string" ? (named.get(schema.type) ?? schema.type) : schema.type) ?? "",
+      );
+    if (schema.type === "fixed" && schema.name) named.set(schema.name.split(".").pop() ?? "", schema);
+    const said = (isBinary ? null : schema.default) ?? schema.const ?? schema.enum?.[0] ?? schema.minimum;
     if (said != null) return said;
     if (schema.logicalType === "decimal") return "0";
     if (schema.logicalType === "uuid") return "00000000-0000-0000-0000-000000000000";
     if (schema.logicalType === "timestamp-millis") return Date.now();
+    if (schema.logicalType === "duration") return { months: 0, days: 0, milliseconds: 0 };
+    if (schema.type === "fixed") return btoa("\0".repeat(Math.min(schema.size ?? 0, 4096)));
     const members = schema.fields?.map((it) => [it.name, it] as const) ?? Object.entries(schema.properties ?? {});
     if (!schema.symbols && !members.length && schema.type !== "record" && schema.type !== "object")
       return of(schema.type ?? schema.oneOf ?? schema.anyOf, depth);

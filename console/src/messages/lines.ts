@@ -1,12 +1,28 @@
 // Checks of a text that is produced as one message a line.
 
 export type Written = string | { base64: string } | null | undefined;
-type Line = { key?: Written; value?: Written; headers?: { key: string; value: Written }[] };
+type Line = {
+  key?: Written;
+  value?: Written;
+  headers?: { key: string; value: Written }[];
+  key_schema_id?: number;
+  value_schema_id?: number;
+  key_base64?: string;
+  value_base64?: string;
+};
 
-function checkFields(object: unknown, known: string[]) {
+const OF_SCHEMAS = ["key", "value"].flatMap((part) => ["schema_id", "json", "base64"].map((it) => `${part}_${it}`));
+
+/** An export has the bytes of a decoded key or value where encoding it would give others. */
+export function exportedPart(line: Line, name: "key" | "value"): Written {
+  const base64 = line[`${name}_base64`];
+  return base64 && line[name] != null ? { base64 } : line[name];
+}
+
+function checkFields(object: unknown, known: string[], others: string[] = []) {
   const expected = `expected an object with ${known.join(", ")}`;
   if (typeof object !== "object" || !object || Array.isArray(object)) throw new Error(expected);
-  const unknown = Object.keys(object).find((name) => !known.includes(name));
+  const unknown = Object.keys(object).find((name) => !known.includes(name) && !others.includes(name));
   if (unknown !== undefined) throw new Error(`unknown field "${unknown}"; ${expected}`);
 }
 
@@ -14,7 +30,7 @@ function checkFields(object: unknown, known: string[]) {
 export function exportedLine(source: string): Line {
   if (source.trimStart().startsWith("[")) throw new Error("this is a JSON array; expected one object on each line");
   const line = JSON.parse(source) as Line;
-  checkFields(line, ["key", "value", "headers", "topic", "partition", "offset", "timestamp"]);
+  checkFields(line, ["key", "value", "headers", "topic", "partition", "offset", "timestamp"], OF_SCHEMAS);
   if (line.value === undefined) throw new Error("missing field `value`");
   if (!Array.isArray(line.headers ?? [])) throw new Error("`headers` must be an array");
   for (const header of line.headers ?? []) checkFields(header, ["key", "value"]);

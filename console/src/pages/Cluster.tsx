@@ -1,21 +1,26 @@
 // The nodes: brokers, the quorum, disks, what moves between them, and what this node knows of itself.
 import { Link } from "wouter";
-import type { Broker, ClusterPage as View, Fact, LogDir, Move, Quorum, QuorumReplica, Throttle } from "../api/views";
+import type { Broker, ClusterPage as View, Move, Quorum, QuorumReplica, Throttle } from "../api/views";
 import { Proposes } from "../changes";
 import { ago, byteRate, bytes, count, sum, time, ids } from "../format";
-import { TopicLink } from "../links";
+import { BrokerLink, TopicLink } from "../links";
+import { useMay } from "../permissions";
 import { Badge, type Column, Empty, Facts, Loaded, Page, Section, Table, Tabs, buttons, numbers } from "../ui";
 import { useView } from "../views";
-import { BY_UNIT } from "./Chart";
+import { DISKS, NodeFacts } from "./disks";
 import { Meter, Missing } from "./lists";
+import { ReplicaMap } from "./ReplicaMap";
 import { Settings } from "./Settings";
 
 export function ClusterPage() {
   const page = useView("/api/cluster", undefined);
+  const may = useMay();
   return (
     <Page
       title="Cluster"
-      actions={<Proposes label="Elect preferred leaders" change={{ kind: "elect_leaders", topics: [] }} />}
+      actions={
+        may("alter") && <Proposes label="Elect preferred leaders" change={{ kind: "elect_leaders", topics: [] }} />
+      }
     >
       <Loaded query={page}>
         {(view) => (
@@ -24,20 +29,23 @@ export function ClusterPage() {
             <Tabs
               tabs={{
                 Brokers: <Brokers view={view} />,
-                Quorum: view.quorum ? <Voters quorum={view.quorum} /> : <Empty>Quorum is unavailable.</Empty>,
-                Disks: (
-                  <Table
-                    fill
-                    label="Disks"
-                    rows={view.log_dirs}
-                    columns={DISKS}
-                    rowKey={(dir) => `${dir.broker} ${dir.path}`}
-                    empty="No log directories reported."
-                  />
-                ),
-                Reassignments: <Moves view={view} />,
-                Configuration: <Settings owner={{ kind: "cluster", name: "" }} />,
-                "This node": <ThisNode />,
+                Replicas: <ReplicaMap />,
+                ...(may("describe") !== false && {
+                  Quorum: view.quorum ? <Voters quorum={view.quorum} /> : <Empty>Quorum is unavailable.</Empty>,
+                  Disks: (
+                    <Table
+                      fill
+                      label="Disks"
+                      rows={view.log_dirs}
+                      columns={DISKS}
+                      rowKey={(dir) => `${dir.broker} ${dir.path}`}
+                      empty="No log directories reported."
+                    />
+                  ),
+                  Reassignments: <Moves view={view} />,
+                  Configuration: <Settings owner={{ kind: "cluster", name: "" }} />,
+                  "This node": <ThisNode />,
+                }),
               }}
             />
           </>
@@ -47,18 +55,10 @@ export function ClusterPage() {
   );
 }
 
-export function BrokerPage({ id }: { id: string }) {
-  return (
-    <Page title={`Broker ${id}`} parent={["Cluster", "/cluster"]}>
-      <Settings owner={{ kind: "broker", name: id }} />
-    </Page>
-  );
-}
-
 function Brokers({ view: { cluster, quorum, log_dirs } }: { view: View }) {
   const state = ({ id, fenced }: Broker) => (
     <>
-      <Badge tone={fenced ? "bad" : "good"}>{fenced ? "fenced" : "online"}</Badge>
+      <Badge tone={fenced ? "bad" : "good"}>{fenced ? "offline (fenced)" : "online"}</Badge>
       {quorum?.leader === id && <Badge>active controller</Badge>}
     </>
   );
@@ -71,7 +71,7 @@ function Brokers({ view: { cluster, quorum, log_dirs } }: { view: View }) {
       title: "Broker",
       width: 130,
       value: (row) => row.id,
-      cell: (row) => <Link href={`/cluster/${row.id}`}>Broker {row.id}</Link>,
+      cell: (row) => <BrokerLink id={row.id} />,
     },
     { title: "State", width: 210, value: (row) => +row.fenced, cell: state },
     { title: "Address", value: (row) => row.address },
@@ -126,31 +126,6 @@ function Voters({ quorum }: { quorum: Quorum }) {
   );
 }
 
-function Fullness({ dir: { total_bytes: total, usable_bytes: free } }: { dir: LogDir }) {
-  if (!total || free == null) return null;
-  return (
-    <Meter part={total - free} of={total} tone={free < total * 0.1 ? "bad" : free < total * 0.2 ? "warn" : "good"} />
-  );
-}
-
-const DISKS: Column<LogDir>[] = [
-  { title: "Broker", width: 85, value: (dir) => dir.broker },
-  { title: "Log directory", value: (dir) => dir.path },
-  {
-    title: "State",
-    value: (dir) => dir.trouble ?? "",
-    cell: (dir) => (
-      <Badge tone={dir.trouble ? "bad" : dir.cordoned ? "warn" : "good"}>
-        {dir.trouble ?? (dir.cordoned ? "cordoned" : "online")}
-      </Badge>
-    ),
-  },
-  numbers("Partitions", (dir) => dir.partitions),
-  numbers("Size", (dir) => dir.bytes, bytes),
-  numbers("Free", (dir) => dir.usable_bytes, bytes),
-  { title: "Disk used", width: 160, cell: (dir) => <Fullness dir={dir} /> },
-];
-
 function route({ adding_replicas: adding, removing_replicas: removing, log_dirs }: Move): string {
   const dirs = log_dirs.map(({ broker, from, to }) => `on broker ${broker} from ${from} to ${to}`);
   return [adding.length && `add broker ${ids(adding)}`, removing.length && `remove broker ${ids(removing)}`, ...dirs]
@@ -179,7 +154,7 @@ const THROTTLES: Column<Throttle>[] = [
     title: "Broker",
     width: 130,
     value: (row) => row.broker,
-    cell: (row) => <Link href={`/cluster/${row.broker}?q=${row.name}`}>Broker {row.broker}</Link>,
+    cell: (row) => <Link href={`/cluster/${row.broker}?tab=configuration&q=${row.name}`}>Broker {row.broker}</Link>,
   },
   { title: "Configuration key", value: (row) => row.name },
   numbers("Limit", (row) => Number(row.value), byteRate),
@@ -214,11 +189,6 @@ function Moves({ view: { moves, throttles } }: { view: View }) {
   );
 }
 
-function told({ value, unit, text, is_trouble }: Fact) {
-  const said = [(value != null || !text) && BY_UNIT[unit](value), text].filter(Boolean).join(" ");
-  return is_trouble ? <Badge tone="bad">{said}</Badge> : said;
-}
-
 function ThisNode() {
   return (
     <Loaded query={useView("/api/node", undefined)}>
@@ -226,11 +196,7 @@ function ThisNode() {
         report ? (
           <>
             <Facts facts={{ Node: report.node, Version: report.version, Started: time(report.started_ms) }} />
-            {report.facts.map(({ title, facts }) => (
-              <Section key={title} title={title}>
-                <Facts facts={Object.fromEntries(facts.map((fact) => [fact.name, told(fact)]))} />
-              </Section>
-            ))}
+            <NodeFacts report={report} />
           </>
         ) : (
           <Empty>

@@ -5,6 +5,7 @@ import type { Group, GroupPartition, Member, ResetTo, Subtopology } from "../api
 import { ChangeForm, type Closes, Opens, Proposes } from "../changes";
 import { NONE, count, plural, sum, time } from "../format";
 import { TopicLink } from "../links";
+import { useMay } from "../permissions";
 import {
   Badge,
   type Column,
@@ -24,6 +25,7 @@ import {
 import { useView } from "../views";
 import { Acls } from "./Acls";
 import { HistoryChart } from "./Chart";
+import { Trend, caughtUp, lagTime } from "./lag";
 import { State, useSearched, useSelection } from "./lists";
 import { Settings } from "./Settings";
 
@@ -31,6 +33,7 @@ export function GroupPage({ name }: { name: string }) {
   const [, navigate] = useLocation();
   const page = useView("/api/group", { name });
   const { data: group } = page;
+  const isOperator = useMay()("describe") !== false;
   const actions = group && (
     <>
       <Opens label="Reset offsets" form={(close) => <Reset group={group} onClose={close} />} />
@@ -63,8 +66,14 @@ export function GroupPage({ name }: { name: string }) {
             <Facts
               facts={{
                 Lag: count(group.lag),
+                "Time lag": (
+                  <span title="The age of the oldest unread record. It needs Read on the topics.">
+                    {lagTime(group.lag_ms)}
+                  </span>
+                ),
+                Trend: <Trend of={group} />,
+                "Caught up": caughtUp(group),
                 Members: count(group.members.length),
-                Topics: count(topicsOf(group).length),
                 Partitions: count(group.partitions.length),
                 Assignor: group.assignor || NONE,
                 Coordinator: group.coordinator,
@@ -88,7 +97,7 @@ export function GroupPage({ name }: { name: string }) {
                   ),
                 }),
                 Configuration: <Settings owner={{ kind: "group", name }} />,
-                ACLs: <Acls about={{ resource: "group", name }} />,
+                ...(isOperator && { ACLs: <Acls about={{ resource: "group", name }} /> }),
               }}
             />
           </>
@@ -117,6 +126,7 @@ const OFFSETS: Column<GroupPartition>[] = [
   numbers("Current offset", (row) => row.offset, count, 140),
   numbers("End offset", (row) => row.end),
   numbers("Lag", (row) => row.lag),
+  numbers("Time lag", (row) => row.lag_ms, lagTime, 105),
   { title: "Member", value: readersOf },
 ];
 
@@ -130,7 +140,9 @@ function Offsets({ group }: { group: Group }) {
         <Search label="Search topics and members" {...search} />
         <Csv
           name="offsets"
-          rows={() => found.map(({ members, ...row }) => ({ ...row, member: row.member ?? members?.join(" ") }))}
+          rows={() =>
+            found.map(({ members, lag_ms, ...row }) => ({ ...row, member: row.member ?? members?.join(" "), lag_ms }))
+          }
         />
         {chosen.length > 0 && (
           <div className="row end">
@@ -244,6 +256,7 @@ function Reset({ group, only, onClose }: Closes & { group: Group; only?: string[
           : { kind };
   return (
     <ChangeForm
+      wide
       title={`Reset offsets of ${group.group}`}
       change={{ kind: "reset_offsets", group: group.group, topics: topics.split(" ").filter(Boolean), to }}
       onClose={onClose}

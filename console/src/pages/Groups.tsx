@@ -7,6 +7,7 @@ import { count, plural, words } from "../format";
 import { GroupLink, groupAddress } from "../links";
 import { type Column, Csv, Loaded, Page, Search, Select, Table, buttons, numbers, useParameter } from "../ui";
 import { ask, useView } from "../views";
+import { Trend, lagTime } from "./lag";
 import { Counted, State, useFigures, useSearched, useSelection } from "./lists";
 
 export function GroupsPage() {
@@ -22,9 +23,12 @@ const nameOf = (row: GroupRow) => row.group;
 
 const BARE: Column<GroupRow>[] = [
   { title: "Group", value: nameOf, cell: (row) => <GroupLink name={row.group} /> },
-  { title: "Type", width: 110, value: (row) => row.type },
-  { title: "Protocol", width: 110, value: (row) => row.protocol_type },
-  { title: "State", width: 190, value: (row) => row.state, cell: (row) => <State state={row.state} /> },
+  {
+    title: "Type",
+    width: 100,
+    value: ({ type, protocol_type: other }) => (["", "consumer", type].includes(other) ? type : `${other} (${type})`),
+  },
+  { title: "State", width: 175, value: (row) => row.state, cell: (row) => <State state={row.state} /> },
 ];
 
 function Groups({ groups }: { groups: GroupRow[] }) {
@@ -52,8 +56,15 @@ function Groups({ groups }: { groups: GroupRow[] }) {
   const columns = useMemo(
     () => [
       ...BARE,
-      figure(numbers<GroupRow>("Members", (row) => figures.get(row.group)?.members)),
-      figure(numbers<GroupRow>("Lag", (row) => figures.get(row.group)?.lag, count, 150)),
+      figure(numbers<GroupRow>("Members", (row) => figures.get(row.group)?.members, count, 100)),
+      figure(numbers<GroupRow>("Lag", (row) => figures.get(row.group)?.lag, count, 115)),
+      figure(numbers<GroupRow>("Time lag", (row) => figures.get(row.group)?.lag_ms, lagTime, 100)),
+      figure<GroupRow>({
+        title: "Trend",
+        width: 150,
+        value: (row) => figures.get(row.group)?.lag_trend,
+        cell: (row) => <Trend of={figures.get(row.group)} />,
+      }),
       buttons<GroupRow>(60, ({ group }) => (
         <Deletes name={group} change={{ kind: "delete_groups", groups: [group] }} />
       )),
@@ -81,7 +92,12 @@ function Groups({ groups }: { groups: GroupRow[] }) {
             />
           )}
           <Counted found={found.length} of={groups.length} kind="group" />
-          <Csv name="groups" rows={async () => (await load(names)).map((row) => ({ ...row, members: row.members }))} />
+          <Csv
+            name="groups"
+            rows={async () =>
+              (await load(names)).map(({ lag_ms, lag_trend, ...row }) => ({ ...row, members: row.members, lag_ms }))
+            }
+          />
         </div>
       </div>
       {notice}

@@ -3,7 +3,9 @@ import { Link, Route, Switch } from "wouter";
 import { nameInAddress } from "../links";
 import { SqlPage } from "../sql";
 import { Empty, Page } from "../ui";
-import { BrokerPage, ClusterPage } from "./Cluster";
+import { BrokerPage } from "./Broker";
+import { ClusterPage } from "./Cluster";
+import { FlowPage } from "./Flow";
 import { GroupPage } from "./Group";
 import { GroupsPage } from "./Groups";
 import { OverviewPage } from "./Overview";
@@ -22,6 +24,7 @@ export function Routes() {
       <Route path="/topics/:name">{() => <TopicPage name={nameInAddress()} />}</Route>
       <Route path="/groups" component={GroupsPage} />
       <Route path="/groups/:name">{() => <GroupPage name={nameInAddress()} />}</Route>
+      <Route path="/flow" component={FlowPage} />
       <Route path="/sql" component={SqlPage} />
       <Route path="/transactions" component={TransactionsPage} />
       <Route path="/schemas" component={SchemasPage} />

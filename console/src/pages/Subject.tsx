@@ -1,13 +1,14 @@
 // One subject: its versions, and how two of them differ.
-import { useMemo } from "react";
+
 import { Link, useLocation } from "wouter";
 import { path, useGet } from "../api";
 import { Opens, Proposes } from "../changes";
 import { subjectAddress } from "../links";
-import { Code, Facts, Loaded, Page, Select, useParameter } from "../ui";
+import { Facts, Loaded, Page, Select, useParameter } from "../ui";
 import { SELDOM } from "../views";
-import { type Level, type Version, difference, indented, levelPath, versionPath } from "./registry";
+import { type Level, type Version, levelPath, versionPath } from "./registry";
 import { LevelSelect, Register } from "./schemaForms";
+import { Difference, SchemaText } from "./SchemaText";
 
 export function SubjectPage({ name }: { name: string }) {
   const [, navigate] = useLocation();
@@ -83,32 +84,11 @@ function Versions({ subject, versions }: { subject: string; versions: string[] }
             {other ? (
               <Loaded query={against}>{(before) => <Difference before={before} after={version} />}</Loaded>
             ) : (
-              <Code text={indented(version)} />
+              <SchemaText version={version} />
             )}
           </>
         )}
       </Loaded>
-    </>
-  );
-}
-
-function Difference({ before, after }: { before: Version; after: Version }) {
-  const lines = useMemo(() => difference(indented(before), indented(after)), [before, after]);
-  return (
-    <>
-      <h2>
-        Changes from version {before.version} to version {after.version}
-      </h2>
-      <pre className="card difference">
-        {lines.map(([sign, text], n) => {
-          const Line = sign === "+" ? "ins" : sign === "-" ? "del" : "span";
-          return (
-            <Line key={n}>
-              {sign} {text}
-            </Line>
-          );
-        })}
-      </pre>
     </>
   );
 }

@@ -6,11 +6,13 @@ import { Opens, Proposes } from "../changes";
 import { NONE, ago, bytes, count, rate, sum } from "../format";
 import { GroupLink } from "../links";
 import { Messages } from "../messages";
+import { useHasSql, useMay } from "../permissions";
 import { sqlAddress } from "../sql";
 import { Badge, type Column, Facts, Loaded, Page, Table, Tabs, buttons, numbers } from "../ui";
 import { SELDOM, useView } from "../views";
 import { Acls } from "./Acls";
 import { HistoryChart } from "./Chart";
+import { TopicFlowTab } from "./Flow";
 import { Missing, State } from "./lists";
 import { TopicSchemas } from "./Schemas";
 import { SettingButton, Settings } from "./Settings";
@@ -19,6 +21,7 @@ import { AddPartitions, CloneTopic, MovePartition, MoveTopic } from "./topicForm
 export function TopicPage({ name }: { name: string }) {
   const page = useView("/api/topic", { name });
   const topic = page.data?.topic;
+  const isOperator = useMay()("describe") !== false;
   return (
     <Page
       title={name}
@@ -45,9 +48,12 @@ export function TopicPage({ name }: { name: string }) {
                     empty="No active idempotent or transactional producers."
                   />
                 ),
-                Configuration: <Settings owner={{ kind: "topic", name }} />,
+                "Data flow": <TopicFlowTab name={name} />,
+                ...(allows(view, "describe-configs") && {
+                  Configuration: <Settings owner={{ kind: "topic", name }} />,
+                }),
                 Schemas: <TopicSchemas topic={name} />,
-                ACLs: <Acls about={{ resource: "topic", name }} />,
+                ...(isOperator && { ACLs: <Acls about={{ resource: "topic", name }} /> }),
               }}
             />
           </>
@@ -57,19 +63,30 @@ export function TopicPage({ name }: { name: string }) {
   );
 }
 
-function Actions({ view: { topic, operations } }: { view: View }) {
+const allows = ({ operations }: View, operation: string) =>
+  !operations || operations.includes(operation) || operations.includes("all");
+
+function Actions({ view }: { view: View }) {
+  const { topic } = view;
   const [, navigate] = useLocation();
-  const may = (operation: string) => !operations || operations.includes(operation) || operations.includes("all");
+  const may = (operation: string) => allows(view, operation);
   const name = topic.topic;
+  const [hasSql, mayOnCluster] = [useHasSql(), useMay()];
   return (
     <>
-      {may("read") && <Link href={sqlAddress(name)}>Query in SQL</Link>}
-      <Opens label="Clone" form={(close) => <CloneTopic topic={topic} onClose={close} />} />
+      {hasSql && may("read") && <Link href={sqlAddress(name)}>Query in SQL</Link>}
+      {may("describe-configs") && (
+        <Opens label="Clone" form={(close) => <CloneTopic topic={topic} onClose={close} />} />
+      )}
       {may("alter") && (
         <Opens label="Add partitions" form={(close) => <AddPartitions topic={topic} onClose={close} />} />
       )}
-      <Opens label="Reassign" form={(close) => <MoveTopic topic={topic} onClose={close} />} />
-      <Proposes label="Elect leaders" change={{ kind: "elect_leaders", topics: [name] }} />
+      {mayOnCluster("alter") && (
+        <>
+          <Opens label="Reassign" form={(close) => <MoveTopic topic={topic} onClose={close} />} />
+          <Proposes label="Elect leaders" change={{ kind: "elect_leaders", topics: [name] }} />
+        </>
+      )}
       {may("delete") && (
         <>
           <Proposes danger label="Purge" title={`Purge ${name}`} change={{ kind: "empty_topic", topic: name }} />
@@ -103,7 +120,7 @@ function Summary({ view }: { view: View }) {
     sum(partitions.map((row) => row.replicas.length)),
   ];
   // Who may not see the settings is not refused again and again.
-  const isSeen = !view.operations || ["describe-configs", "all"].some((it) => view.operations?.includes(it));
+  const isSeen = allows(view, "describe-configs");
   const setting = (name: string) =>
     isSeen ? <SettingButton owner={{ kind: "topic", name: view.topic.topic }} name={name} /> : undefined;
   const share = `${count(inSync)} of ${count(copies)}`;
@@ -172,6 +189,7 @@ const TIERED_SIZES: Column<Partition>[] = [
 function Partitions({ view }: { view: View }) {
   const { topic, partitions } = view.topic;
   const [moved, setMoved] = useState<Partition>();
+  const mayReassign = useMay()("alter");
   const replicas = useMemo(
     () => new Map(view.replicas.map((row) => [`${row.partition} ${row.broker}`, row])),
     [view.replicas],
@@ -189,13 +207,15 @@ function Partitions({ view }: { view: View }) {
     ...(isTiered(view.topic) ? TIERED_SIZES : SIZES),
     buttons(170, (row) => (
       <>
-        <button onClick={() => setMoved(row)}>Reassign</button>
-        <Proposes
-          danger
-          label="Purge"
-          title={`Purge ${topic}-${row.partition}`}
-          change={{ kind: "empty_topic", topic, partitions: [row.partition] }}
-        />
+        {mayReassign && <button onClick={() => setMoved(row)}>Reassign</button>}
+        {allows(view, "delete") && (
+          <Proposes
+            danger
+            label="Purge"
+            title={`Purge ${topic}-${row.partition}`}
+            change={{ kind: "empty_topic", topic, partitions: [row.partition] }}
+          />
+        )}
       </>
     )),
   ];

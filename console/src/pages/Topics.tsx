@@ -35,43 +35,57 @@ function Groups({ of }: { of?: TopicUse }) {
   );
 }
 
+/** The schema registry's topic. Brokers do not count it as internal. */
+const SCHEMAS = "_schemas";
+
+/** Only the worst, for lack of space. */
+function Trouble({ of }: { of?: TopicRow }) {
+  if (of?.offline) return <Badge tone="bad">{count(of.offline)} offline</Badge>;
+  if (of?.under_min_isr) return <Badge tone="bad">{count(of.under_min_isr)} under min ISR</Badge>;
+  return !!of?.under_replicated && <Badge tone="warn">{count(of.under_replicated)} under-replicated</Badge>;
+}
+
 function lagOf(use?: TopicUse) {
   const lags = use?.groups.map((row) => row.lag) ?? [];
   return lags.some((lag) => lag != null) ? sum(lags) : null;
 }
 
 function columns(figures: ReadonlyMap<string, TopicRow>, uses: ReadonlyMap<string, TopicUse>): Column<string>[] {
-  const name = (topic: string) => {
-    const row = figures.get(topic);
-    return (
-      <>
-        <TopicLink name={topic} />
-        {row?.internal && <Badge>internal</Badge>}
-        {!!row?.under_replicated && <Badge tone="warn">{count(row.under_replicated)} under-replicated</Badge>}
-      </>
-    );
-  };
+  const isInternal = (topic: string) => topic === SCHEMAS || figures.get(topic)?.internal;
+  const name = (topic: string) => (
+    <div className="with-badges">
+      <TopicLink name={topic} />
+      {isInternal(topic) && <Badge>internal</Badge>}
+      <Trouble of={figures.get(topic)} />
+    </div>
+  );
   return [
     { title: "Topic", value: itself, cell: name },
-    numbers("Partitions", (topic) => figures.get(topic)?.partitions, count, 100),
-    numbers("Replication", (topic) => figures.get(topic)?.replication_factor, count, 112),
-    numbers("Records", (topic) => figures.get(topic)?.records, count, 120),
-    numbers("Size", (topic) => figures.get(topic)?.bytes, bytes, 95),
-    numbers("Rate", (topic) => figures.get(topic)?.rate, rate, 79),
-    numbers("Last record", (topic) => uses.get(topic)?.latest_ms, ago, 115),
+    numbers("Partitions", (topic) => figures.get(topic)?.partitions, count, 86),
+    numbers("Replication", (topic) => figures.get(topic)?.replication_factor, count, 96),
+    numbers("Records", (topic) => figures.get(topic)?.records, count, 108),
+    numbers("Size", (topic) => figures.get(topic)?.bytes, bytes, 78),
+    numbers("Rate", (topic) => figures.get(topic)?.rate, rate, 68),
+    numbers("Last record", (topic) => uses.get(topic)?.latest_ms, ago, 98),
     {
-      ...numbers<string>("Groups", (topic) => uses.get(topic)?.groups.length, count, 95),
+      ...numbers<string>("Groups", (topic) => uses.get(topic)?.groups.length, count, 82),
       cell: (topic) => <Groups of={uses.get(topic)} />,
     },
-    numbers("Lag", (topic) => lagOf(uses.get(topic)), count, 100),
-    buttons(58, (topic) => <Deletes name={topic} change={{ kind: "delete_topics", topics: [topic] }} />),
+    numbers("Lag", (topic) => lagOf(uses.get(topic)), count, 88),
+    buttons(
+      46,
+      (topic) => !isInternal(topic) && <Deletes name={topic} change={{ kind: "delete_topics", topics: [topic] }} />,
+    ),
   ];
 }
 
 function Topics({ names }: { names: TopicNames }) {
   const [, navigate] = useLocation();
   const [internal, setInternal] = useParameter("internal");
-  const all = useMemo(() => (internal ? names.internal.concat(names.topics) : names.topics), [names, internal]);
+  const all = useMemo(() => {
+    const own = names.topics.filter((name) => name !== SCHEMAS);
+    return internal ? own.concat(names.internal, own.length < names.topics.length ? SCHEMAS : []) : own;
+  }, [names, internal]);
   const { found, search, nothing } = useSearched(all, itself);
   const { chosen, clear, selection } = useSelection(found);
   const { figures, figure, onVisible, notice, load } = useFigures<TopicRow>({
@@ -116,7 +130,10 @@ function Topics({ names }: { names: TopicNames }) {
             </>
           )}
           <Counted found={found.length} of={all.length} kind="topic" />
-          <Csv name="topics" rows={async () => (await load(found)).map(({ written, rate, ...row }) => row)} />
+          <Csv
+            name="topics"
+            rows={async () => (await load(found)).map(({ written, rate, offline, under_min_isr, ...row }) => row)}
+          />
         </div>
       </div>
       {notice || uses.notice}

@@ -102,16 +102,32 @@ export function useSelection(names: readonly string[]) {
 const PARTS: Record<string, string> = {
   log_dirs: "log directories",
   moves: "reassignments",
+  report: "metrics",
   settings: "configuration",
   hanging: "hanging transactions",
 };
 
+/** A missing permission is no fault: it gets one quiet line. */
 export function Missing({ parts }: { parts: LeftOut[] }) {
-  return parts.map(({ part, reason }) => (
-    <Notice key={part + reason} tone="warn">
-      Cannot load {PARTS[part] ?? words(part)}: {reason}
-    </Notice>
-  ));
+  const name = ({ part }: LeftOut) => PARTS[part] ?? words(part);
+  const denied = parts.filter((it) => it.denied);
+  return (
+    <>
+      {parts.map(
+        (it) =>
+          !it.denied && (
+            <Notice key={it.part + it.reason} tone="warn">
+              Cannot load {name(it)}: {it.reason}
+            </Notice>
+          ),
+      )}
+      {denied.length > 0 && (
+        <p className="muted" title={denied[0]?.reason}>
+          Your permissions do not include {denied.map(name).join(", ")}.
+        </p>
+      )}
+    </>
+  );
 }
 
 const TONES: Record<string, Tone> = {

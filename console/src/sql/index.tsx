@@ -12,6 +12,7 @@ import {
   Loaded,
   Notice,
   Page,
+  Prose,
   Table,
   TextArea,
   useParameter,
@@ -75,7 +76,11 @@ function Workbench({ offer }: { offer: Offer }) {
   const from = /\bfrom\s+("[^"]+"|\w+)|^describe\s+(\S+)/i.exec(sql);
   return (
     <>
-      {!offer.installed && <Notice tone="warn">SQL is not available on this node: {offer.advice}.</Notice>}
+      {!offer.installed && (
+        <Notice tone="warn">
+          SQL is not available on this node: <Prose text={offer.advice ?? ""} />.
+        </Notice>
+      )}
       <TextArea
         label="Query"
         hint={`Each topic is a table with the columns partition, offset, timestamp, key, value, headers and value_text. Select a field as value.name. Limits: ${count(offer.rows)} rows and ${duration(offer.seconds * 1000)}.`}

@@ -8,7 +8,7 @@ interface Props {
   onSubmit?: () => void;
   /** The buttons at its foot. */
   actions?: ReactNode;
-  /** Stays in sight between the fields and the buttons. */
+  /** Stays in sight below the fields, and has the buttons. */
   beneath?: ReactNode;
   wide?: boolean;
   children: ReactNode;

@@ -51,6 +51,7 @@ function useApplied(apply: () => Promise<string>, planAgain: () => unknown, onDo
 
 /** A plan in a few lines, and what applies just that plan. */
 export interface Brief extends Shown {
+  table?: ReactNode;
   apply: () => Promise<string>;
 }
 
@@ -60,10 +61,12 @@ interface BriefProps {
   verb?: string;
   plan: () => Promise<Brief>;
   onDone: () => void;
+  /** The form's own buttons, which share the footer. */
+  actions: ReactNode;
 }
 
 /** The plan of a form's fields while they are filled. What can be undone is applied from here, without a second dialog. */
-export function BriefPlan({ fields, verb = "Apply", plan, onDone }: BriefProps) {
+export function BriefPlan({ fields, verb = "Apply", plan, onDone, actions }: BriefProps) {
   const ref = useRef<HTMLDivElement>(null);
   const settled = useSettled(fields, 350);
   const planned = useQuery({
@@ -78,8 +81,8 @@ export function BriefPlan({ fields, verb = "Apply", plan, onDone }: BriefProps) 
   useEffect(applied.reset, [fields]);
   const error = applied.error ?? (settled === fields ? planned.error : null);
   return (
-    <div ref={ref} className="brief">
-      <div tabIndex={0} role="group" aria-label="Preview" aria-live="polite">
+    <>
+      <div ref={ref} className="brief" tabIndex={0} role="group" aria-label="Preview" aria-live="polite">
         {error && <p className="bad">{error.message}</p>}
         {brief?.warnings.map((warning, n) => (
           <p key={n} className="warn">
@@ -89,20 +92,21 @@ export function BriefPlan({ fields, verb = "Apply", plan, onDone }: BriefProps) 
         {brief?.steps.map((step, n) => (
           <p key={n}>{step}</p>
         ))}
+        {brief?.table}
         {!brief && !error && <p className="muted">A preview appears here as you type.</p>}
       </div>
-      <div className="stack">
-        <button
-          type="button"
-          disabled={!brief || !!brief.confirm || applied.isPending}
-          title={brief?.confirm ? "This cannot be undone. Review it first." : undefined}
-          onClick={() => applied.mutate()}
-        >
-          {verb} now
-        </button>
-        {brief?.command && <CopyButton label="Copy command" text={brief.command} />}
+      <div className="dialog-foot">
+        <div className="row grow">
+          {brief && !brief.confirm && (
+            <button type="button" className="small" disabled={applied.isPending} onClick={() => applied.mutate()}>
+              {verb} now
+            </button>
+          )}
+          {brief?.command && <CopyButton label="Copy command" text={brief.command} />}
+        </div>
+        {actions}
       </div>
-    </div>
+    </>
   );
 }
 

@@ -109,9 +109,11 @@ export function Empty({ children }: { children: ReactNode }) {
   return <div className="empty">{children}</div>;
 }
 
+const isDenial = (error: Error) => error instanceof ApiError && error.status === 403;
+
 export function Failure({ error }: { error: Error | null }) {
   if (!error) return null;
-  const denied = error instanceof ApiError && error.status === 403;
+  const denied = isDenial(error);
   return (
     <Notice tone={denied ? "warn" : "bad"}>
       {denied && <strong>Access denied: </strong>}
@@ -127,9 +129,11 @@ export function Loaded<T>({ query, children }: { query: UseQueryResult<T, Error>
       {query.error && (
         <div className="row failure">
           <Failure error={query.error} />
-          <button type="button" onClick={() => query.refetch()}>
-            Retry
-          </button>
+          {!isDenial(query.error) && (
+            <button type="button" onClick={() => query.refetch()}>
+              Retry
+            </button>
+          )}
         </div>
       )}
       {query.data !== undefined
@@ -161,10 +165,15 @@ export function CopyButton({ text, label = "Copy" }: { text: string | (() => str
   );
 }
 
-export function Code({ text }: { text: string }) {
+/** A sentence whose `commands` stand in backticks. */
+export const Prose = ({ text }: { text: string }) =>
+  text.split("`").map((part, n) => (n % 2 ? <code key={n}>{part}</code> : part));
+
+/** `children` is the text with colours. */
+export function Code({ text, children }: { text: string; children?: ReactNode }) {
   return (
     <div className="code">
-      <pre tabIndex={0}>{text}</pre>
+      <pre tabIndex={0}>{children ?? text}</pre>
       <CopyButton text={text} />
     </div>
   );

@@ -143,3 +143,16 @@ pub fn line<S: AsRef<str>>(fields: impl IntoIterator<Item = S>) -> String {
     };
     fields.into_iter().map(quoted).collect::<Vec<_>>().join(",")
 }
+
+/// Puts an apostrophe before what a spreadsheet would run as a formula.
+/// One that divides at semicolons or tabs begins a cell there, and at the end of a line,
+/// whatever the quotes say.
+pub fn without_formulas(text: &str) -> String {
+    const DIVIDERS: [char; 4] = [';', '\t', '\r', '\n'];
+    let pieces = text.split_inclusive(DIVIDERS).flat_map(|piece| {
+        let cell = piece.trim_start_matches([' ', '"']).trim_end_matches(DIVIDERS);
+        let is_formula = cell.starts_with(['=', '+', '-', '@']) && cell.parse::<f64>().is_err();
+        [if is_formula { "'" } else { "" }, piece]
+    });
+    pieces.collect()
+}

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use client::{BrokerError, ClientError};
+use client::{BrokerError, Client, ClientError};
+use model::acl::Operation;
 
 use crate::LeftOut;
 
@@ -27,13 +28,40 @@ pub(crate) fn about(what: impl ToString, error: BrokerError) -> ClientError {
 pub(crate) async fn in_time<T>(
     asking: impl Future<Output = Result<T, ClientError>>,
 ) -> Result<T, ClientError> {
+    within(PART, asking).await
+}
+
+pub(crate) async fn within<T>(
+    after: Duration,
+    asking: impl Future<Output = Result<T, ClientError>>,
+) -> Result<T, ClientError> {
     let late = || ClientError::TimedOut {
         what: "request to the cluster".into(),
-        after: PART,
+        after,
     };
-    tokio::time::timeout(PART, asking)
+    tokio::time::timeout(after, asking)
         .await
         .unwrap_or_else(|_| Err(late()))
+}
+
+/// Whether the principal lacks an ACL.
+pub fn is_denial(error: &ClientError) -> bool {
+    matches!(error, ClientError::Broker { error, .. } if error.is_denial())
+}
+
+/// Whether the principal may describe the cluster. Asking is not audited, as a denied request would be at every refresh.
+pub(crate) async fn may_describe(client: &Client) -> Result<bool, ClientError> {
+    Ok(client.cluster_operations().await?.contains(&Operation::Describe))
+}
+
+/// Notes parts that need Describe on the cluster.
+pub(crate) fn denied(parts: &[&str]) -> Vec<LeftOut> {
+    let note = |part: &&str| LeftOut {
+        part: (*part).to_owned(),
+        reason: "not authorized: needs Describe on the cluster".to_owned(),
+        denied: true,
+    };
+    parts.iter().map(note).collect()
 }
 
 /// A part of a page, or a note of why it is not there.
@@ -42,6 +70,7 @@ pub(crate) fn kept<T>(left_out: &mut Vec<LeftOut>, part: &str, found: Result<T, 
         left_out.push(LeftOut {
             part: part.to_owned(),
             reason: error.to_string(),
+            denied: is_denial(&error),
         })
     };
     found.map_err(note).ok()

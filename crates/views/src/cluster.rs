@@ -5,8 +5,10 @@ use std::collections::BTreeMap;
 use client::{Client, ClientError, ClusterDescription, LogDirDescription, Metadata, QuorumDescription};
 use model::Uuid;
 
-use crate::asking::{in_time, kept};
+use crate::asking::{MOMENT, denied, in_time, kept, may_describe, within};
+use crate::incidents::incidents;
 use crate::moves::{self, BETWEEN_BROKERS, BETWEEN_DIRS, Disks};
+use crate::topics::is_system;
 use crate::{Broker, Cluster, ClusterPage, Health, LogDir, Overview, Quorum, QuorumReplica, access};
 
 /// The brokers, and what each leads.
@@ -59,13 +61,18 @@ pub async fn overview(client: &Client) -> Result<Overview, ClientError> {
     let (cluster, health, groups, operations) = tokio::join!(
         view(client, &described, &metadata),
         in_time(Health::by(client, &described, &metadata)),
-        in_time(client.list_groups(&[], &[])),
+        // It waits for every broker, and must not delay the news that one does not respond.
+        within(MOMENT, client.list_groups(&[], &[])),
         in_time(client.cluster_operations()),
     );
     let mut left_out = Vec::new();
     Ok(Overview {
         cluster: cluster?,
-        topics: metadata.topics().filter(|topic| !topic.is_internal).count(),
+        topics: metadata.topics().filter(|topic| !is_system(&topic.name)).count(),
+        incidents: health
+            .as_ref()
+            .map(|it| incidents(it, metadata.topics().map(|it| &**it)))
+            .unwrap_or_default(),
         groups: kept(&mut left_out, "groups", groups).map(|groups| groups.len()),
         health: kept(&mut left_out, "health", health),
         operations: operations.ok().map(|all| access::words(&all)),
@@ -76,6 +83,13 @@ pub async fn overview(client: &Client) -> Result<Overview, ClientError> {
 /// The nodes, their disks, and what moves between them.
 pub async fn page(client: &Client) -> Result<ClusterPage, ClientError> {
     let cluster = brokers(client).await?;
+    if !may_describe(client).await? {
+        return Ok(ClusterPage {
+            cluster,
+            left_out: denied(&["quorum", "log_dirs", "moves", "throttles"]),
+            ..ClusterPage::default()
+        });
+    }
     let ids: Vec<i32> = cluster
         .brokers
         .iter()
@@ -87,9 +101,9 @@ pub async fn page(client: &Client) -> Result<ClusterPage, ClientError> {
         [&BETWEEN_BROKERS[..], &BETWEEN_DIRS].concat(),
     );
     let (described, disks, reassignments, throttles) = tokio::join!(
-        in_time(client.describe_quorum()),
+        within(MOMENT, client.describe_quorum()),
         in_time(Disks::of(client, &serving, None)),
-        in_time(client.list_partition_reassignments(None)),
+        within(MOMENT, client.list_partition_reassignments(None)),
         moves::throttles(client, &ids, &keys),
     );
     let mut page = ClusterPage {
@@ -111,7 +125,7 @@ pub async fn page(client: &Client) -> Result<ClusterPage, ClientError> {
     Ok(page)
 }
 
-fn log_dir(broker: i32, dir: &LogDirDescription) -> LogDir {
+pub(crate) fn log_dir(broker: i32, dir: &LogDirDescription) -> LogDir {
     LogDir {
         broker,
         path: dir.path.clone(),

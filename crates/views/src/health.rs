@@ -5,13 +5,16 @@ use std::time::Duration;
 
 use client::{
     Client, ClientError, ClusterDescription, LogDirDescription, Metadata, PartitionDescription, Reassignment,
-    TopicDescription,
+    StorageDescription, TopicDescription,
 };
+use futures_util::future::{OptionFuture, join_all};
 use model::TopicPartition;
 use tokio::time::timeout;
 
+use crate::asking::may_describe;
 use crate::moves::{Reassignments, copies, reassignments_if_told};
-use crate::topics::{configs_of, still_there};
+use crate::reports::SERVICES;
+use crate::topics::{min_isrs, still_there};
 use crate::{Health, OfflineDir};
 
 /// For how long a broker, or the controllers, are waited for.
@@ -43,35 +46,33 @@ impl Health {
             }
         }
         let mut topics = still_there(client, &lacking).await?;
-        let mut minima = BTreeMap::new();
-        for (topic, entries) in configs_of(client, &topics).await? {
-            let entry = entries
-                .into_iter()
-                .find(|entry| entry.name == "min.insync.replicas");
-            minima.extend(entry.and_then(|entry| Some((topic, entry.value?.parse::<usize>().ok()?))));
-        }
+        let minima = min_isrs(client, &lacking).await?;
         topics.append(&mut whole);
         topics.sort_by(|one, other| one.name.cmp(&other.name));
-        let moving = reassignments_if_told(client).await;
-        let mut health = Health::judged(cluster, &topics, &minima, &moving);
-        let (is_led, ()) = tokio::join!(has_controller(client), health.ask_brokers(client, cluster));
-        health.without_controller = !is_led;
+        let online = Vec::from_iter(
+            cluster
+                .nodes
+                .iter()
+                .filter(|it| !it.is_fenced)
+                .map(|it| it.broker.id),
+        );
+        let is_operator = may_describe(client).await?;
+        let (moving, is_led, storage) = tokio::join!(
+            OptionFuture::from(is_operator.then(|| reassignments_if_told(client))),
+            OptionFuture::from(is_operator.then(|| has_controller(client))),
+            join_all(online.iter().map(|id| probe(client, *id, is_operator))),
+        );
+        let mut health = Health::judged(cluster, &topics, &minima, &moving.unwrap_or_default());
+        for (broker, answer) in online.into_iter().zip(storage) {
+            let errors = answer.iter().flatten().flat_map(|it| &it.remote_errors);
+            health
+                .remote_storage_errors
+                .extend(errors.map(|error| format!("broker {broker}: {error}")));
+            health.note_answer(broker, answer.map(|it| Ok(it?.log_dirs)));
+        }
+        health.without_controller = is_led == Some(false);
         health.well = health.is_well();
         Ok(health)
-    }
-
-    /// Asks each broker that counts as serving for its log directories, once.
-    async fn ask_brokers(&mut self, client: &Client, cluster: &ClusterDescription) {
-        for node in cluster.nodes.iter().filter(|node| !node.is_fenced) {
-            let broker = node.broker.id;
-            let answer = timeout(BROKER_TIMEOUT, client.describe_storage(broker, &[]))
-                .await
-                .ok();
-            let errors = answer.iter().flatten().flat_map(|it| &it.remote_errors);
-            self.remote_storage_errors
-                .extend(errors.map(|error| format!("broker {broker}: {error}")));
-            self.note_answer(broker, answer.map(|it| Ok(it?.log_dirs)));
-        }
     }
 
     /// Notes what a broker has told of its log directories; `None` where the time ran out.
@@ -167,6 +168,24 @@ impl Health {
             && self.remote_storage_errors.is_empty()
             && partitions.iter().all(|names| names.is_empty())
     }
+}
+
+/// Asks a broker once for its log directories or, without the permission, only for a response. `None` after a timeout.
+async fn probe(
+    client: &Client,
+    broker: i32,
+    is_operator: bool,
+) -> Option<Result<StorageDescription, ClientError>> {
+    let asking = async {
+        match is_operator {
+            true => client.describe_storage(broker, &[]).await,
+            false => client
+                .broker_report(broker, SERVICES)
+                .await
+                .map(|_| StorageDescription::default()),
+        }
+    };
+    timeout(BROKER_TIMEOUT, asking).await.ok()
 }
 
 fn as_described(topic: &client::Topic) -> TopicDescription {

@@ -4,17 +4,21 @@
 
 pub mod access;
 mod asking;
+pub mod brokers;
 mod changes;
 pub mod cluster;
+pub mod flows;
 pub mod groups;
 mod health;
+mod incidents;
 pub mod moves;
 pub mod partitions;
+pub mod reports;
 pub mod settings;
 pub mod topics;
 pub mod transactions;
 mod types;
 
-pub use asking::ids;
+pub use asking::{ids, is_denial};
 pub use changes::{Basis, apply, bootstrap_option, plan, quoted};
 pub use types::*;

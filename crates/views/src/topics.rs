@@ -7,6 +7,7 @@ use client::{
     PartitionDescription, TopicDescription,
 };
 use model::TopicPartition;
+use model::acl::Operation;
 use tokio::time::timeout;
 
 use crate::asking::{MOMENT, about, in_time, kept, refusal};
@@ -65,6 +66,44 @@ pub async fn configs_of(
         .collect())
 }
 
+/// The `min.insync.replicas` of those topics whose configuration the user may describe.
+pub(crate) async fn min_isrs(
+    client: &Client,
+    topics: &[String],
+) -> Result<BTreeMap<String, usize>, ClientError> {
+    let mut minima = BTreeMap::new();
+    for some in topics.chunks(5000) {
+        let allowed = permitted(client, some, Operation::DescribeConfigs).await?;
+        let resources = Vec::from_iter(allowed.into_iter().map(ConfigResource::Topic));
+        let described = client
+            .describe_config_keys(&resources, &["min.insync.replicas"], ConfigDetail::Values)
+            .await?;
+        minima.extend(
+            described
+                .into_iter()
+                .filter_map(|(topic, it)| Some((topic, it.ok()?.pop()?.value?.parse::<usize>().ok()?))),
+        );
+    }
+    Ok(minima)
+}
+
+/// Those of some topics on which the user may perform an operation.
+pub(crate) async fn permitted(
+    client: &Client,
+    topics: &[String],
+    operation: Operation,
+) -> Result<BTreeSet<String>, ClientError> {
+    let all = client.topic_operations(topics).await?.into_iter();
+    Ok(all
+        .filter_map(|(topic, it)| it.ok()?.contains(&operation).then_some(topic))
+        .collect())
+}
+
+/// Whether the cluster or its schema registry owns a topic.
+pub fn is_system(topic: &str) -> bool {
+    model::is_internal(topic) || topic == "_schemas"
+}
+
 /// A broker's refusal of a topic.
 pub fn refused(name: &str, error: BrokerError) -> ClientError {
     about(format!("topic {name}"), error)
@@ -106,18 +145,29 @@ pub async fn rows(client: &Client, names: &[String]) -> Result<Vec<TopicRow>, Cl
     let contents = timeout(MOMENT, contents(client, &described)).await;
     let contents = contents.ok().and_then(Result::ok).unwrap_or_default();
     let lacks = |it: &PartitionDescription| it.isr.len() < it.replicas.len();
-    let moving = match described.iter().flat_map(|topic| &topic.partitions).any(lacks) {
-        true => reassignments_if_told(client).await,
-        false => Reassignments::new(),
+    let lacking = described
+        .iter()
+        .filter(|topic| topic.partitions.iter().any(lacks));
+    let lacking = Vec::from_iter(lacking.map(|topic| topic.name.clone()));
+    let moving = match lacking.is_empty() {
+        false => reassignments_if_told(client).await,
+        true => Reassignments::new(),
     };
+    let minima = min_isrs(client, &lacking).await?;
     let row = |topic: &TopicDescription| {
         let keys = keys(topic);
         let sum = |figure: fn(&Content) -> Option<i64>| -> Option<i64> {
             keys.iter().map(|key| figure(contents.get(key)?)).sum()
         };
         let all = topic.partitions.iter().zip(&keys);
+        let minimum = minima.get(&topic.name).copied().unwrap_or(1);
+        let led = all.clone().filter(|(it, _)| it.leader.is_some());
         TopicRow {
             topic: topic.name.clone(),
+            offline: keys.len() - led.clone().count(),
+            under_min_isr: led
+                .filter(|(it, key)| it.isr.len() < minimum.min(copies(it, moving.get(key))))
+                .count(),
             partitions: keys.len(),
             replication_factor: topic.partitions.first().map_or(0, |it| it.replicas.len()),
             records: sum(Content::records),
@@ -213,7 +263,13 @@ pub async fn page(client: &Client, name: &str) -> Result<TopicPage, ClientError>
     );
     let mut left_out = Vec::new();
     let configs = configs.and_then(|all| match all.is_empty() {
-        true => Err(refusal("not authorized: requires DescribeConfigs on the topic")),
+        true => Err(refused(
+            name,
+            BrokerError {
+                code: model::ErrorCode::TopicAuthorizationFailed,
+                message: Some("not authorized: requires DescribeConfigs on the topic".to_owned()),
+            },
+        )),
         false => Ok(all),
     });
     let configs = kept(&mut left_out, "settings", configs).unwrap_or_default();

@@ -1,5 +1,6 @@
 //! Groups of every kind: who is in them, and how far they are.
 
+pub mod ages;
 pub mod reset;
 pub mod share;
 pub mod streams;
@@ -23,8 +24,7 @@ pub fn row(group: &ListedGroup) -> GroupRow {
         kind: group.group_type.clone(),
         state: group.state.clone(),
         protocol_type: group.protocol_type.clone(),
-        lag: None,
-        members: None,
+        ..GroupRow::default()
     }
 }
 
@@ -141,6 +141,59 @@ async fn reading(
         }
     }
     let mut rows: BTreeMap<String, Vec<GroupRow>> = BTreeMap::new();
+    for_each_reader(client, |reader| {
+        for (topic, bounds) in reader
+            .topics()
+            .into_iter()
+            .filter_map(|it| Some((it, bounds.get(it)?)))
+        {
+            let lag = if let Some(mut shared) = reader.shared.clone() {
+                shared.retain(|it, _| &*it.topic == topic);
+                share::lag(&shared)
+            } else {
+                let offsets = reader
+                    .committed
+                    .filter(|all| all.keys().any(|it| &*it.topic == topic));
+                offsets.and_then(|offsets| {
+                    let lags = bounds.iter().map(|(it, (start, end))| {
+                        end.saturating_sub(offsets.get(it).map_or(*start, |it| it.offset))
+                    });
+                    lags.reduce(i64::saturating_add)
+                })
+            };
+            rows.entry(topic.to_owned()).or_default().push(GroupRow {
+                lag,
+                ..reader.row.clone()
+            });
+        }
+    })
+    .await?;
+    Ok(rows)
+}
+
+/// A group with what says which topics it reads.
+pub(crate) struct Reader<'a> {
+    pub(crate) row: GroupRow,
+    described: Option<&'a GroupDescription>,
+    committed: Option<&'a BTreeMap<TopicPartition, CommittedOffset>>,
+    shared: Option<BTreeMap<TopicPartition, client::ShareOffset>>,
+}
+
+impl Reader<'_> {
+    pub(crate) fn topics(&self) -> BTreeSet<&str> {
+        let members = self.described.iter().flat_map(|it| &it.members);
+        let partitions = members
+            .flat_map(|it| &it.assignment.partitions)
+            .chain(self.committed.iter().flat_map(|it| it.keys()))
+            .chain(self.shared.iter().flat_map(|it| it.keys()));
+        partitions.map(|it| &*it.topic).collect()
+    }
+}
+
+pub(crate) async fn for_each_reader(
+    client: &Client,
+    mut visit: impl FnMut(&Reader<'_>),
+) -> Result<(), ClientError> {
     for groups in client.list_groups(&[], &[]).await?.chunks(AT_ONCE) {
         let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
         let committed = client.committed_offsets_of(&ids).await?;
@@ -150,36 +203,17 @@ async fn reading(
                 "share" => client.share_offsets(&group.id).await.ok(),
                 _ => None,
             };
-            let offsets = committed.get(&group.id);
-            let members = described.get(&group.id).into_iter().flat_map(|it| &it.members);
-            let read = members
-                .flat_map(|it| &it.assignment.partitions)
-                .chain(offsets.iter().flat_map(|it| it.keys()))
-                .chain(shared.iter().flat_map(|it| it.keys()));
-            let read: BTreeSet<&str> = read.map(|it| &*it.topic).collect();
-            for (topic, bounds) in read.into_iter().filter_map(|it| Some((it, bounds.get(it)?))) {
-                let lag = if let Some(mut shared) = shared.clone() {
-                    shared.retain(|it, _| &*it.topic == topic);
-                    share::lag(&shared)
-                } else {
-                    let offsets = offsets.filter(|all| all.keys().any(|it| &*it.topic == topic));
-                    offsets.and_then(|offsets| {
-                        let lags = bounds.iter().map(|(it, (start, end))| {
-                            end.saturating_sub(offsets.get(it).map_or(*start, |it| it.offset))
-                        });
-                        lags.reduce(i64::saturating_add)
-                    })
-                };
-                let row = row(group);
-                rows.entry(topic.to_owned()).or_default().push(GroupRow {
-                    lag,
-                    members: members_of(&described, &row),
-                    ..row
-                });
-            }
+            let mut row = row(group);
+            row.members = members_of(&described, &row);
+            visit(&Reader {
+                row,
+                described: described.get(&group.id),
+                committed: committed.get(&group.id),
+                shared,
+            });
         }
     }
-    Ok(rows)
+    Ok(())
 }
 
 /// How many records each group has still to read, of the topics that it committed an offset of or that its topology reads:
@@ -360,7 +394,7 @@ impl PartitionState {
             end: self.end,
             lag: self.lag(),
             member: self.member.as_ref().map(|member| member.id.clone()),
-            members: None,
+            ..GroupPartition::default()
         }
     }
 

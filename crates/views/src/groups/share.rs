@@ -178,6 +178,7 @@ pub(super) async fn progress(
         }
     }
     let views = offsets.iter().map(|(partition, offset)| GroupPartition {
+        lag_ms: None,
         topic: partition.topic.to_string(),
         partition: partition.partition,
         offset: offset.start_offset,

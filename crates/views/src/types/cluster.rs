@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::{Event, Incident};
+
 /// A part of a page that was denied or did not come; the rest is shown all the same.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
@@ -11,6 +13,9 @@ pub struct LeftOut {
     /// The name of the field that is empty for it.
     pub part: String,
     pub reason: String,
+    /// Whether the user lacks an ACL for it.
+    #[serde(default)]
+    pub denied: bool,
 }
 
 /// The first page. Topics, partitions and groups are counted as far as one may describe them.
@@ -21,6 +26,9 @@ pub struct Overview {
     pub topics: usize,
     pub groups: Option<usize>,
     pub health: Option<Health>,
+    /// The causes of what `health` lists, the worst first.
+    #[serde(default)]
+    pub incidents: Vec<Incident>,
     /// What the user may do to the cluster, in the words of ACLs; null where that is not told.
     pub operations: Option<Vec<String>>,
     pub left_out: Vec<LeftOut>,
@@ -186,7 +194,7 @@ pub struct Throttle {
     pub source_name: String,
 }
 
-/// What only the node that serves the console knows of itself.
+/// What only a node itself knows.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(test, derive(ts_rs::TS))]
 pub struct NodeReport {
@@ -198,6 +206,14 @@ pub struct NodeReport {
     pub charts: Vec<Chart>,
     /// Of disks, journals, recovery, scrubbing.
     pub facts: Vec<Facts>,
+    /// Its clock when it wrote this.
+    #[serde(default)]
+    pub now_ms: i64,
+    pub open_files: Option<u64>,
+    pub open_files_max: Option<u64>,
+    /// What it has seen happen in the cluster, the newest first.
+    #[serde(default)]
+    pub events: Vec<Event>,
 }
 
 /// Figures of one unit over time.

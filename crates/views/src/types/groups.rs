@@ -18,6 +18,14 @@ pub struct GroupRow {
     pub protocol_type: String,
     /// Records still to be read; null without offsets, and in the console's bare list.
     pub lag: Option<i64>,
+    /// The age of the oldest unread record. Only the console measures it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    pub lag_ms: Option<i64>,
+    /// By how many records a second the lag has recently grown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    pub lag_trend: Option<f64>,
     /// Only among the console's figures.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, ts(optional))]
@@ -36,6 +44,14 @@ pub struct Group {
     pub assignor: String,
     pub coordinator: i32,
     pub lag: Option<i64>,
+    /// The age of the oldest unread record. Only the console measures it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    pub lag_ms: Option<i64>,
+    /// By how many records a second the lag has recently grown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    pub lag_trend: Option<f64>,
     pub members: Vec<Member>,
     pub partitions: Vec<GroupPartition>,
     /// Of a streams group, by their ids.
@@ -95,6 +111,10 @@ pub struct GroupPartition {
     pub offset: Option<i64>,
     pub end: Option<i64>,
     pub lag: Option<i64>,
+    /// The age of the oldest unread record. Only the console measures it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(test, ts(optional))]
+    pub lag_ms: Option<i64>,
     /// Who reads it; null in a share group.
     pub member: Option<String>,
     /// Who reads it in a share group.

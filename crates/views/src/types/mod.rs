@@ -6,6 +6,7 @@ mod access;
 mod change;
 mod cluster;
 mod groups;
+mod operations;
 mod topics;
 #[cfg(test)]
 mod typescript;
@@ -14,4 +15,5 @@ pub use access::*;
 pub use change::*;
 pub use cluster::*;
 pub use groups::*;
+pub use operations::*;
 pub use topics::*;

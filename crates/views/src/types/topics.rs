@@ -37,6 +37,12 @@ pub struct TopicRow {
     pub internal: bool,
     /// Partitions with copies that are not in sync.
     pub under_replicated: usize,
+    /// Partitions without a leader.
+    #[serde(default)]
+    pub offline: usize,
+    /// Partitions with a leader that rejects acks=all.
+    #[serde(default)]
+    pub under_min_isr: usize,
     /// The sum of the partitions' end offsets.
     pub written: Option<i64>,
     /// Records a second; known from the console's second look on.

@@ -44,6 +44,7 @@ fn the_front_end_has_the_same_types() {
         Plan,
         Applied,
     )>::visit_generics(&mut all);
+    <(ClusterActivity, BrokerPage, ReplicaMap, Flows)>::visit_generics(&mut all);
     let text = format!(
         "// Generated from crates/views by `UPDATE=1 cargo test -p gracchus-views --lib`. Times are milliseconds since 1970.\n\n{}\n",
         Vec::from_iter(all.1.into_values()).join("\n\n")

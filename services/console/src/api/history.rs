@@ -15,6 +15,9 @@ const HOUR_MS: i64 = 3_600_000;
 const PAUSE_MS: i64 = 15_000;
 /// Over a shorter time no rate is told.
 const SHORTEST_MS: i64 = 1000;
+/// The window of a lag's trend, and its least span: about one auto-commit interval.
+const TREND_MS: i64 = 90_000;
+const TREND_SECONDS_MIN: f64 = 4.5;
 /// With these, all samples together take 25 MB at most. What was looked at longest ago gives way.
 const USERS_MAX: usize = 16;
 const TRACKS_MAX: usize = 400;
@@ -83,6 +86,24 @@ impl Track {
         }
     }
 
+    /// The change per second by least squares: a lag drops at each commit, so two samples would mislead.
+    fn trend(&self) -> Option<f64> {
+        let last = self.recent[1]?;
+        let earlier = self
+            .samples
+            .iter()
+            .filter(|it| (1..=TREND_MS).contains(&(last.0 - it.0)));
+        let points = Vec::from_iter(
+            earlier
+                .chain([&last])
+                .map(|it| ((it.0 - last.0) as f64 / 1000.0, it.1 as f64 - last.1 as f64)),
+        );
+        let mean = points.iter().map(|(seconds, _)| seconds).sum::<f64>() / points.len() as f64;
+        let covariance: f64 = points.iter().map(|(seconds, lag)| (seconds - mean) * lag).sum();
+        let variance: f64 = points.iter().map(|(seconds, _)| (seconds - mean).powi(2)).sum();
+        (-points[0].0 >= TREND_SECONDS_MIN).then(|| covariance / variance)
+    }
+
     fn history(&self, kind: Kind) -> History {
         let newer = self.recent[1].filter(|it| self.samples.back().is_none_or(|last| it.0 > last.0));
         let all: Vec<Sample> = self.samples.iter().copied().chain(newer).collect();
@@ -111,7 +132,10 @@ impl Tracks {
         let track = self.0.entry(key).or_default();
         track.looked_ms = sample.0;
         track.add(sample);
-        rate(track.recent[0]?, track.recent[1]?)
+        match kind {
+            Kind::Topic => rate(track.recent[0]?, track.recent[1]?),
+            Kind::Group => track.trend(),
+        }
     }
 
     fn forget_old(&mut self, now_ms: i64) {
@@ -226,6 +250,22 @@ async fn sample(watches: Weak<Watches>, name: String, alive: Weak<()>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_trend_of_a_lag_follows_its_recent_samples() {
+        let mut tracks = Tracks::default();
+        let mut look = |seconds: i64, lag| {
+            tracks
+                .look(Kind::Group, "g", (seconds * 1000, lag))
+                .map(f64::round)
+        };
+        assert_eq!(
+            [look(0, 1000), look(2, 1000), look(5, 1050)],
+            [None, None, Some(10.0)]
+        );
+        let falling = Vec::from_iter((2..40).map(|step| look(step * 5, 5000 - step * 100)));
+        assert_eq!(falling.last(), Some(&Some(-20.0)));
+    }
 
     #[test]
     fn an_hour_is_kept_however_often_one_looks() {

@@ -4,6 +4,7 @@
 
 mod change;
 mod history;
+mod operations;
 mod schemas;
 
 use std::sync::Arc;
@@ -26,6 +27,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
+use views::groups::ages::Ages;
 use views::{Basis, Change, Names, Owner, Plan};
 use web::{Costly, Permit, Refusal, User};
 
@@ -46,6 +48,7 @@ struct Api {
     settings: Settings,
     registry: Registry,
     histories: Histories,
+    ages: Ages,
     looks: Semaphore,
     queues: Queues,
 }
@@ -64,6 +67,7 @@ pub(crate) fn router(settings: Settings, registry: Registry) -> Router {
         settings,
         registry,
         histories: Histories::default(),
+        ages: Ages::default(),
         looks: Semaphore::new(AT_ONCE),
         queues: Queues::of(OF_ONE),
     };
@@ -71,6 +75,11 @@ pub(crate) fn router(settings: Settings, registry: Registry) -> Router {
         .route("/api/overview", get(overview))
         .route("/api/cluster", get(cluster))
         .route("/api/node", get(node))
+        .route("/api/permissions", get(operations::permissions))
+        .route("/api/activity", get(operations::activity))
+        .route("/api/broker", get(operations::broker))
+        .route("/api/placement", get(operations::placement))
+        .route("/api/flows", get(operations::flows))
         .route("/api/topics", get(topics))
         .route("/api/topics/figures", post(topic_figures))
         .route("/api/topics/uses", post(topic_uses))
@@ -274,23 +283,33 @@ async fn groups(State(api): Shared, user: User) -> Answer {
 
 async fn group_figures(State(api): Shared, user: User, sent: Sent<Names>) -> Answer {
     let names = names(&sent.0)?;
-    let rows = api
-        .look(&user, views::groups::figures(user.client(), &names).boxed())
-        .await?;
-    for (row, lag) in rows.iter().filter_map(|row| Some((row, row.lag?))) {
-        api.histories.note(&user, Kind::Group, &row.group, lag);
+    let gathering = async {
+        let mut rows = views::groups::figures(user.client(), &names).await?;
+        api.ages
+            .add_to_rows(user.client(), &mut rows)
+            .await
+            .map(|()| rows)
+    };
+    let mut rows = api.look(&user, gathering.boxed()).await?;
+    for row in &mut rows {
+        row.lag_trend = row
+            .lag
+            .and_then(|lag| api.histories.note(&user, Kind::Group, &row.group, lag));
     }
     shown(rows)
 }
 
 async fn group(State(api): Shared, user: User, name: Name) -> Answer {
     let name = asked(name)?.name;
-    let (_, group) = api
-        .look(&user, views::groups::describe(user.client(), &name).boxed())
-        .await?;
-    if let Some(lag) = group.lag {
-        api.histories.note(&user, Kind::Group, &name, lag);
-    }
+    let gathering = async {
+        let (_, mut group) = views::groups::describe(user.client(), &name).await?;
+        api.ages.add_to_group(user.client(), &mut group).await;
+        Ok(group)
+    };
+    let mut group = api.look(&user, gathering.boxed()).await?;
+    group.lag_trend = group
+        .lag
+        .and_then(|lag| api.histories.note(&user, Kind::Group, &name, lag));
     shown(group)
 }
 

@@ -10,7 +10,9 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use client::{Bytes, ConsumerRecord, IsolationLevel};
+use schemas::dynamic::Style;
 use serde_json::{Value, json};
+use text::csv::without_formulas;
 use web::{Costly, Permit, Refusal, User};
 
 use super::http::{Asked, check_still_valid, check_topic};
@@ -229,6 +231,27 @@ fn headers(record: &Record) -> Value {
         .collect()
 }
 
+/// The members with which `gracchus produce` restores a decoded key or value: its schema, and its bytes if encoding would give others.
+fn schema_members(name: &str, part: &Option<Part>) -> String {
+    let Some(
+        part @ Part {
+            schema_id: Some(id), ..
+        },
+    ) = part
+    else {
+        return String::new();
+    };
+    let mut members = format!(",\"{name}_schema_id\":{id}");
+    if let (Some(codec), Some(fields), Some(bytes)) = (&part.codec, &part.fields, &part.bytes)
+        && !codec
+            .encode(*id, fields, Style::Plain, None)
+            .is_ok_and(|it| it == *bytes)
+    {
+        members += &format!(",\"{name}_base64\":\"{}\"", BASE64_STANDARD.encode(bytes));
+    }
+    members
+}
+
 fn json_line(record: Record, raw: ConsumerRecord) -> String {
     let Record {
         partition,
@@ -237,23 +260,12 @@ fn json_line(record: Record, raw: ConsumerRecord) -> String {
         ..
     } = record;
     let (key, value, headers) = (exported(&record.key), exported(&record.value), headers(&record));
+    let schemas = schema_members("key", &record.key) + &schema_members("value", &record.value);
     let topic = Value::from(&*raw.partition.topic);
     format!(
         "{{\"topic\":{topic},\"partition\":{partition},\"offset\":{offset},\"timestamp\":{timestamp},\
-         \"key\":{key},\"value\":{value},\"headers\":{headers}}}\n"
+         \"key\":{key},\"value\":{value},\"headers\":{headers}{schemas}}}\n"
     )
-}
-
-/// A spreadsheet would run them. One that divides at semicolons or tabs begins a cell there, and at the end of a line,
-/// whatever the quotes say.
-fn without_formulas(text: &str) -> String {
-    const DIVIDERS: [char; 4] = [';', '\t', '\r', '\n'];
-    let pieces = text.split_inclusive(DIVIDERS).flat_map(|piece| {
-        let cell = piece.trim_start_matches([' ', '"']).trim_end_matches(DIVIDERS);
-        let is_formula = cell.starts_with(['=', '+', '-', '@']) && cell.parse::<f64>().is_err();
-        [if is_formula { "'" } else { "" }, piece]
-    });
-    pieces.collect()
 }
 
 fn csv_line(record: Record, _: ConsumerRecord) -> String {

@@ -32,7 +32,7 @@ pub(crate) use self::http::{Asked, Events, check_still_valid, check_topic};
 pub use self::masks::{Masks, STARS};
 pub use self::reader::{Reader, Reading, Source};
 pub(crate) use self::record::hex;
-pub use self::record::{Header, Part, Record};
+pub use self::record::{Decoder, Header, Part, Record};
 pub use self::spans::{Bound, spans};
 pub use self::types::{Format, Span};
 use crate::bounds::{Queues, count_answer};

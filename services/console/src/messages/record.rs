@@ -58,6 +58,8 @@ pub struct Part {
     pub bytes: Option<Bytes>,
     /// The id of its schema in the registry.
     pub schema_id: Option<i32>,
+    /// That schema, unless anything is masked.
+    pub codec: Option<Arc<Codec>>,
     /// Whether `text` is the beginning only, because it is too large.
     pub is_cut: bool,
     /// Why it is not shown as what it seems to be, or was asked for as.
@@ -176,17 +178,18 @@ fn beginning(text: &str) -> String {
 
 /// All that turns bytes into a [`Record`].
 #[derive(Clone, Debug, Default)]
-pub(super) struct Decoder {
+pub struct Decoder {
     pub(super) masks: Arc<Masks>,
     pub(super) key_format: Format,
     pub(super) value_format: Format,
     pub(super) style: Style,
     /// By id: the codec, or why there is none.
-    pub(super) codecs: HashMap<i32, Result<Arc<Codec>, String>>,
+    pub codecs: HashMap<i32, Result<Arc<Codec>, String>>,
 }
 
 impl Decoder {
-    pub(super) fn decode(&self, raw: &ConsumerRecord) -> Record {
+    /// Decodes a record whose schemas are in `codecs`.
+    pub fn decode(&self, raw: &ConsumerRecord) -> Record {
         let masking = origin::masking(&self.masks, &raw.partition.topic, raw.headers.borrowed());
         let part = |bytes: &Option<Bytes>, name, format| {
             Some(self.part(bytes.as_ref()?, format, &masking.then(name)))
@@ -315,8 +318,10 @@ impl Decoder {
             .get(&id)
             .ok_or("schema not fetched: too many distinct schema ids")?
             .as_ref()?;
-        let fields = codec.decode(rest, self.style);
-        let fields = fields.map_err(|error| format!("cannot decode with schema {id}: {error}"))?;
+        let text = codec.decode_to_text(rest, self.style);
+        let text = text.map_err(|error| format!("cannot decode with schema {id}: {error}"))?;
+        let fields = serde_json::from_str(&text)
+            .map_err(|error| format!("cannot decode with schema {id}: {error}"))?;
         let format = match codec.schema_type() {
             SchemaType::Avro => Format::Avro,
             SchemaType::Protobuf => Format::Protobuf,
@@ -324,7 +329,9 @@ impl Decoder {
         };
         Ok(Part {
             schema_id: Some(id),
-            ..Part::of_fields(format, fields)
+            codec: Some(codec.clone()),
+            fields: Some(fields),
+            ..Part::of_text(format, text)
         })
     }
 }

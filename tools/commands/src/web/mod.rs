@@ -4,6 +4,7 @@
 //! A node that serves none of them has no thread for them, until a topic wants its records' schemas checked.
 
 pub mod alone;
+mod events;
 mod report;
 
 use std::sync::Arc;
@@ -93,17 +94,21 @@ impl Ports {
         self.0.iter().map(line).collect()
     }
 
+    fn of_registry(&self) -> Option<&Listener> {
+        let found = self
+            .0
+            .iter()
+            .find(|(_, services)| services.contains(&Service::Registry));
+        found.map(|(listener, _)| listener)
+    }
+
     fn serve(
         self,
         settings: web::Settings,
         cluster: Cluster,
         mut console: console::Settings,
     ) -> anyhow::Result<Started> {
-        let of_registry = self
-            .0
-            .iter()
-            .find(|(_, services)| services.contains(&Service::Registry));
-        console.registry_url = of_registry.map(|(listener, _)| url(listener));
+        console.registry_url = self.of_registry().map(url);
         let registry = Registry::new(cluster.clone());
         let router = |service| match service {
             Service::Console => console::router(console.clone(), cluster.clone(), registry.clone()),
@@ -136,6 +141,7 @@ struct Started {
 /// The services of a node that runs. They end when this is dropped, which is to be before the node stops.
 pub(crate) struct Beside {
     inside: Inside,
+    watch: Arc<Watch>,
     started: Option<Started>,
     questions: mpsc::Receiver<(String, i32, oneshot::Sender<bool>)>,
 }
@@ -146,20 +152,34 @@ impl Beside {
         inside.ask_for_schemas(Box::new(move |subject, id, tell| {
             drop(ask.try_send((subject, id, tell)))
         }));
-        let started = (!ports.0.is_empty()).then(|| start(ports, &inside)).transpose()?;
+        let schema_registry = ports.of_registry().map(|it| it.address().to_string());
+        let watch = Arc::new(Watch::new(inside.clone(), views::Services { schema_registry }));
+        let reporting = watch.clone();
+        inside.serve_reports(Box::new(move |name, is_visible| reporting.json(name, is_visible)));
+        let started = (!ports.0.is_empty())
+            .then(|| start(ports, &inside, watch.clone()))
+            .transpose()?;
         Ok(Beside {
+            watch,
             inside,
             started,
             questions,
         })
     }
 
-    /// Passes on what the broker asks the registry, for ever.
-    pub(crate) async fn run(mut self) -> std::ops::ControlFlow<()> {
+    /// Never returns. A broker without a console samples its metrics too, for the consoles of the others.
+    pub(crate) async fn run(self) -> std::ops::ControlFlow<()> {
+        tokio::join!(self.watch.clone().keep_looking(), self.validate_schemas()).1
+    }
+
+    /// Passes on what the broker asks the registry.
+    async fn validate_schemas(mut self) -> std::ops::ControlFlow<()> {
         while let Some((subject, id, mut tell)) = self.questions.recv().await {
             if self.started.is_none() {
                 let told = |error: &anyhow::Error| tracing::error!("cannot validate schemas: {error:#}");
-                self.started = start(Ports::default(), &self.inside).inspect_err(told).ok();
+                self.started = start(Ports::default(), &self.inside, self.watch.clone())
+                    .inspect_err(told)
+                    .ok();
             }
             let Some(Started { registry, server }) = &self.started else {
                 continue;
@@ -179,7 +199,7 @@ impl Beside {
     }
 }
 
-fn start(ports: Ports, inside: &Inside) -> anyhow::Result<Started> {
+fn start(ports: Ports, inside: &Inside, watch: Arc<Watch>) -> anyhow::Result<Started> {
     let config = inside.config();
     let has_tls = ports.0.iter().any(|(listener, _)| listener.address().has_tls);
     let certificate = has_tls.then(|| inside.certificate()).transpose();
@@ -195,22 +215,12 @@ fn start(ports: Ports, inside: &Inside) -> anyhow::Result<Started> {
         true => Cluster::new(own, SignIn::Nobody)?,
         false => for_callers(own, config, inside)?,
     };
-    let has_console = ports
-        .0
-        .iter()
-        .any(|(_, services)| services.contains(&Service::Console));
-    let watch = Arc::new(Watch::new(inside.clone()));
-    let reporting = watch.clone();
     let console = console::Settings {
         masks: config.web.masks.clone(),
-        node: Some(Arc::new(move || reporting.report())),
+        node: Some(Arc::new(move || watch.report())),
         ..console::Settings::default()
     };
-    let started = ports.serve(settings, cluster, console)?;
-    if has_console {
-        started.server.runtime().spawn(watch.keep_looking());
-    }
-    Ok(started)
+    ports.serve(settings, cluster, console)
 }
 
 /// Callers are never who `own` is: their settings have nothing of this node's.

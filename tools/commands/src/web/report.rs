@@ -1,21 +1,23 @@
-//! What a node tells its console of itself: the last hour, and how its disks are.
+//! The reports that a broker sends about itself: its last hour, disks, clients and services.
 
 use std::sync::Arc;
 
 use broker::metrics::{Hour, Sample};
 use broker::{DirFacts, Disks, Inside, Repairs};
 use parking_lot::Mutex;
+use rustix::process::{Resource, getrlimit};
 use storage::Shutdown;
 use tokio::time::{MissedTickBehavior, interval};
-use views::{Chart, Fact, Facts, NodeReport, Series, Unit};
+use views::{BrokerClient, Chart, Fact, Facts, NodeReport, Series, Services, Unit, reports};
 
+use super::events;
 use crate::clock::now_ms;
 
 type Line = (&'static str, fn(&Sample) -> Option<f64>);
 
 const CHARTS: [(&str, Unit, &[Line]); 9] = [
     (
-        "Client traffic",
+        "Throughput",
         Unit::BytesPerSecond,
         &[("in", |it| it.bytes_in), ("out", |it| it.bytes_out)],
     ),
@@ -52,11 +54,13 @@ pub(super) struct Watch {
     inside: Inside,
     started_ms: i64,
     hour: Mutex<Hour>,
+    services: Services,
 }
 
 impl Watch {
-    pub(super) fn new(inside: Inside) -> Watch {
+    pub(super) fn new(inside: Inside, services: Services) -> Watch {
         Watch {
+            services,
             inside,
             started_ms: now_ms(),
             hour: Mutex::default(),
@@ -72,6 +76,56 @@ impl Watch {
         }
     }
 
+    /// The report of this name for a client.
+    pub(super) fn json(&self, name: &str, is_visible: &dyn Fn(&str) -> bool) -> Option<Vec<u8>> {
+        match name {
+            reports::NODE => {
+                let events = self
+                    .inside
+                    .events()
+                    .into_iter()
+                    .rev()
+                    .map(|it| events::view(it, is_visible))
+                    .collect();
+                serde_json::to_vec(&NodeReport {
+                    events,
+                    ..self.report()
+                })
+                .ok()
+            }
+            reports::CLIENTS => serde_json::to_vec(&self.clients(is_visible)).ok(),
+            reports::SERVICES => serde_json::to_vec(&self.services).ok(),
+            _ => None,
+        }
+    }
+
+    fn clients(&self, is_visible: &dyn Fn(&str) -> bool) -> Vec<BrokerClient> {
+        let named = |(id, at_ms)| {
+            Some((
+                self.inside
+                    .topic_name(id)
+                    .filter(|it| is_visible(it))?
+                    .to_string(),
+                at_ms,
+            ))
+        };
+        let clients = self
+            .inside
+            .clients()
+            .into_iter()
+            .map(|(identity, activity)| BrokerClient {
+                client_id: identity.client_id,
+                principal: identity.principal,
+                host: identity.host.to_string(),
+                software: identity.software,
+                connections: activity.connections,
+                produced_bytes: activity.produced_bytes,
+                produced_ms: activity.produced_ms.into_iter().filter_map(named).collect(),
+            });
+        clients.collect()
+    }
+
+    /// Without events, which name topics.
     pub(super) fn report(&self) -> NodeReport {
         let (disks, hour) = (self.inside.disks(), self.hour.lock());
         let series = |(name, read): &Line| Series {
@@ -92,6 +146,10 @@ impl Watch {
             node: self.inside.config().node_id.0,
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started_ms: self.started_ms,
+            now_ms: now_ms(),
+            open_files: platform::current().open_descriptors().ok().map(|it| it as u64),
+            open_files_max: getrlimit(Resource::Nofile).current,
+            events: Vec::new(),
             times_ms: hour.samples().map(|it| it.at_ms).collect(),
             charts: charts.collect(),
             facts: facts.chain([of_scrubbing(&disks)]).collect(),

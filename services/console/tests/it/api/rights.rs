@@ -55,7 +55,7 @@ fn routes(name: &str) -> Vec<(&'static str, String, Value)> {
             path.to_owned(),
             json!({ "kind": "add_partitions", "topic": name, "partitions": 2 }),
         ),
-        _ => ("GET", format!("{path}?kind=topic&name={name}"), Value::Null),
+        _ => ("GET", format!("{path}?id=1&kind=topic&name={name}"), Value::Null),
     });
     routes
         .chain([("GET", "/api/registry/subjects".to_owned(), Value::Null)])
