@@ -13,6 +13,7 @@ mod ids;
 mod java_hash;
 mod json;
 mod properties;
+pub mod quantity;
 mod shared_map;
 mod topic;
 mod units;

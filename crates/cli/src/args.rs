@@ -7,13 +7,13 @@ use anyhow::Context as _;
 use clap::{CommandFactory as _, Parser, Subcommand};
 use gracchus_commands::balancing::brokers;
 use gracchus_commands::{
-    acl, cluster, config, consume, dev, group, import, log, mirror, partition, perf, produce, quorum, quota,
-    records, server, sql, storage, token, top, topic, transaction, upgrade, user, web,
+    acl, cluster, config, consume, dev, group, import, log, mirror, partition, perf, produce, profile,
+    quorum, quota, records, schema, server, sql, storage, token, top, topic, transaction, upgrade, user, web,
 };
 use gracchus_terminal::runtime::with_runtime;
 use gracchus_terminal::{exit, failure};
 
-use crate::reference;
+use crate::{habits, reference};
 
 /// An event-streaming platform that speaks the Apache Kafka protocol.
 #[derive(Debug, Parser)]
@@ -40,6 +40,12 @@ enum Command {
     /// Check, inspect and balance a cluster, or run a local one
     #[command(subcommand)]
     Cluster(cluster::ClusterCommand),
+    /// Find what is wrong or risky in a cluster, and say what to do
+    Doctor(gracchus_doctor::DoctorArgs),
+    /// Make topics, configurations, ACLs, users, quotas and schemas match YAML files
+    Apply(gracchus_apply::ApplyArgs),
+    /// Print a cluster's resources as YAML for `gracchus apply`
+    Export(gracchus_apply::ExportArgs),
     /// List, drain and remove brokers
     #[command(subcommand)]
     Broker(brokers::BrokerCommand),
@@ -65,6 +71,9 @@ enum Command {
     Produce(produce::ProduceArgs),
     /// Consume records
     Consume(consume::ConsumeArgs),
+    /// List, show, register, compare and check schemas
+    #[command(subcommand)]
+    Schema(schema::SchemaCommand),
     /// Query topics with SQL: `gracchus sql "select count(*) from orders"`
     Sql(sql::SqlArgs),
     /// Delete records before an offset
@@ -102,6 +111,9 @@ enum Command {
     /// Inspect the files in a log directory
     #[command(subcommand)]
     Log(log::LogCommand),
+    /// Save the connection to a cluster under a name
+    #[command(subcommand)]
+    Profile(profile::ProfileCommand),
     /// Print a shell completion script: `source <(gracchus completion bash)`
     Completion {
         /// Shell to generate the script for
@@ -124,7 +136,7 @@ enum Command {
 
 /// Runs `gracchus` with these arguments.
 pub(crate) fn run(arguments: &[String]) -> ExitCode {
-    let cli = match Cli::try_parse_from(arguments) {
+    let cli = match Cli::try_parse_from(habits::as_positional(arguments)) {
         Ok(cli) => cli,
         Err(error) => {
             // Help and version go to the standard output, mistakes to the error output.
@@ -139,6 +151,9 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Config(command) => config::run(command),
         Command::Storage(command) => storage::run(command),
         Command::Cluster(command) => cluster::run(command),
+        Command::Doctor(args) => with_runtime(gracchus_doctor::run(args)),
+        Command::Apply(args) => with_runtime(gracchus_apply::apply(args)),
+        Command::Export(args) => with_runtime(gracchus_apply::export(args)),
         Command::Broker(command) => with_runtime(brokers::run(command)),
         Command::Quorum(command) => with_runtime(quorum::run(command)),
         Command::Upgrade(command) => with_runtime(upgrade::run(command)),
@@ -150,6 +165,8 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Command::Mirror(command) => with_runtime(mirror::run(command)),
         Command::Produce(args) => with_runtime(produce::run(args)),
         Command::Consume(args) => with_runtime(consume::run(args)),
+        Command::Schema(command) => with_runtime(schema::run(command)),
+        Command::Profile(command) => profile::run(command),
         Command::Sql(args) => with_runtime(sql::run(args)),
         Command::Perf(command) => with_runtime(perf::run(command)),
         Command::Group(command) => with_runtime(group::run(command)),

@@ -6,6 +6,7 @@
 use std::process::ExitCode;
 
 mod args;
+mod habits;
 mod reference;
 
 #[global_allocator]

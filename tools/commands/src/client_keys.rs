@@ -26,6 +26,31 @@ const OTHER_PREFIXES: [&str; 5] = [
     "listener.name.",
 ];
 
+/// A configuration value, unless its key or its form suggests a secret. It errs on the side of hiding.
+pub fn redacted<'a>(key: &str, value: &'a str) -> &'a str {
+    const WORDS: [&str; 10] = [
+        "pass",
+        "secret",
+        "token",
+        "jaas",
+        "credential",
+        "user.info",
+        "headers",
+        ".pem",
+        "extensions",
+        "digest",
+    ];
+    let key = key.to_ascii_lowercase();
+    let is_secret =
+        WORDS.iter().any(|it| key.contains(it)) || key.ends_with("key") || key.ends_with(".config");
+    let has_secret = value.contains("://") && value.contains(['@', '?']) || value.contains("PRIVATE KEY");
+    if (is_secret && !key.ends_with(".ms")) || has_secret {
+        "[hidden]"
+    } else {
+        value
+    }
+}
+
 /// The settings with their references to `config.providers` resolved.
 pub fn resolved(given: &Given) -> Result<Vec<(String, String)>, text::providers::Error> {
     text::providers::resolve_all(&given.properties()).map(Vec::from_iter)

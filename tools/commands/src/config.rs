@@ -16,8 +16,8 @@ use gracchus_terminal::runtime::with_runtime;
 use gracchus_terminal::{exit, output};
 
 use super::settings;
-use crate::connect::key_value;
 use crate::node_config::{can_mend, file_or_environment, source_name};
+use crate::units;
 
 #[derive(Debug, Subcommand)]
 pub enum ConfigCommand {
@@ -39,7 +39,7 @@ pub struct CheckArgs {
     /// environment only]
     file: Option<PathBuf>,
     /// Override a configuration key of the file; repeatable
-    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = key_value)]
+    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = units::config)]
     overrides: Vec<(String, String)>,
     /// Fix the file so that a node can start from it; replaced lines are kept as comments
     #[arg(long, requires = "file")]

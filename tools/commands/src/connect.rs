@@ -1,6 +1,8 @@
 //! The flags with which a command reaches a cluster.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::sync::OnceLock;
 use std::time::Duration;
 
 use clap::Args;
@@ -10,25 +12,35 @@ use gracchus_terminal::output::Format;
 
 use super::client_keys;
 use crate::local_cluster::servers_here;
+use crate::profile_store::Choice;
+use crate::units;
+pub use crate::units::key_value;
 
 /// How long a tool tries to connect.
 pub const PATIENCE: Duration = Duration::from_secs(3);
 
 /// How a tool reaches a cluster.
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub struct Connect {
+    // First: it looks at the other flags, which their fields then take out of the matches.
+    #[command(flatten)]
+    pub(crate) profile: Choice,
     /// Bootstrap brokers, as comma-separated host:port [default: localhost:9092, plus the other brokers of a
     /// running ./gracchus-cluster that uses this address]
-    #[arg(short, long, value_name = "SERVERS", env = "GRACCHUS_BOOTSTRAP_SERVER")]
+    #[arg(short, long, value_name = "SERVERS", env = "GRACCHUS_BOOTSTRAP_SERVER",
+          aliases = ["bootstrap-servers", "broker-list"])]
     pub bootstrap_server: Option<String>,
     /// Kafka client properties file with connection properties: security.protocol, ssl.*, sasl.*,
     /// bootstrap.servers
-    #[arg(long, value_name = "FILE", env = "GRACCHUS_COMMAND_CONFIG")]
+    #[arg(long, value_name = "FILE", env = "GRACCHUS_COMMAND_CONFIG",
+          aliases = ["consumer.config", "producer.config"])]
     pub command_config: Option<PathBuf>,
     /// Kafka client property; repeatable
-    #[arg(short = 'X', long = "command-property", alias = "setting", value_name = "KEY=VALUE",
-          value_parser = key_value)]
+    #[arg(short = 'X', long = "command-property", value_name = "KEY=VALUE", value_parser = units::config,
+          aliases = ["setting", "consumer-property", "producer-property"])]
     pub(crate) settings: Vec<(String, String)>,
+    #[arg(skip)]
+    pub(crate) read: OnceLock<Vec<(String, String)>>,
 }
 
 /// Where `gracchus dev` serves.
@@ -50,8 +62,28 @@ impl Connect {
         servers.unwrap_or_else(|| DEFAULT_SERVER.to_owned())
     }
 
+    /// The file with the client's properties.
+    pub(crate) fn file(&self) -> anyhow::Result<Option<PathBuf>> {
+        Ok(self.profile.file()?.or_else(|| self.command_config.clone()))
+    }
+
+    /// The properties of the file and of `-X`.
+    pub fn properties(&self) -> anyhow::Result<BTreeMap<String, String>> {
+        Ok(self.in_file()?.into_iter().chain(self.settings.clone()).collect())
+    }
+
     pub(crate) fn in_file(&self) -> anyhow::Result<Vec<(String, String)>> {
-        let Some(file) = &self.command_config else {
+        // A pipe, as in `--command-config <(...)`, can be read only once.
+        if let Some(read) = self.read.get() {
+            return Ok(read.clone());
+        }
+        let read = self.read_file()?;
+        self.profile.announce();
+        Ok(self.read.get_or_init(|| read).clone())
+    }
+
+    fn read_file(&self) -> anyhow::Result<Vec<(String, String)>> {
+        let Some(file) = &self.file()? else {
             return Ok(Vec::new());
         };
         let mut given = broker::config::Given::in_file(file)?;
@@ -81,7 +113,12 @@ impl Connect {
             }
         }
         let names_none = config.bootstrap_servers.is_empty() && config.bootstrap_controllers.is_empty();
-        if self.bootstrap_server.is_some() || names_none {
+        if let Some(file) = self.profile.file()? {
+            anyhow::ensure!(
+                !names_none,
+                failure::Usage(format!("{} has no bootstrap.servers", file.display()))
+            );
+        } else if self.bootstrap_server.is_some() || names_none {
             config.set("bootstrap.servers", &self.servers(servers_here))?;
         }
         let settings = self
@@ -92,7 +129,10 @@ impl Connect {
             Some(target) => apply_settings(&mut [&mut config, target], settings)?,
             None => apply_settings(&mut [&mut config], settings)?,
         };
-        for key in unknown {
+        for key in unknown
+            .iter()
+            .filter(|key| !schemas::RegistryConfig::default().knows(key))
+        {
             eprintln!("warning: unknown client property `{key}`");
         }
         let client = Client::new(config).map_err(|error| failure::Usage(error.to_string()))?;
@@ -102,14 +142,6 @@ impl Connect {
 
     pub async fn client(&self) -> anyhow::Result<Client> {
         self.client_with(None).await
-    }
-}
-
-/// Splits `key=value`.
-pub fn key_value(text: &str) -> Result<(String, String), String> {
-    match text.split_once('=') {
-        Some((key, value)) if !key.trim().is_empty() => Ok((key.trim().to_owned(), value.to_owned())),
-        _ => Err("expected KEY=VALUE".to_owned()),
     }
 }
 
@@ -141,7 +173,7 @@ mod tests {
             let connect = Connect {
                 bootstrap_server: named.map(str::to_owned),
                 command_config: None,
-                settings: Vec::new(),
+                ..Connect::default()
             };
             connect.servers(|| Some(here.to_owned()))
         };

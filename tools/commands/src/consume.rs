@@ -6,24 +6,28 @@ use std::time::Duration;
 
 use clap::Args;
 use client::{
-    Acknowledge, AcquireMode, Client, Consumer, ConsumerConfig, ConsumerRecord, IsolationLevel, OffsetReset,
-    OffsetSpec, ShareConsumerConfig, ShareRecord,
+    Acknowledge, AcquireMode, Client, Consumer, ConsumerConfig, ConsumerRecord, OffsetReset, OffsetSpec,
+    ShareConsumerConfig, ShareRecord,
 };
 use gracchus_terminal::failure::{Exit, Usage};
-use gracchus_terminal::output::Format;
+
 use gracchus_terminal::signals::{GRACE, StopSignals};
 use gracchus_terminal::times::{self, Moment};
 use model::{TopicPartition, counted};
 use tokio::time::Instant;
-use views::partitions::{offset, offsets};
 
-use crate::connect::ClusterArgs;
+use crate::connect::Connect;
 pub use crate::consume_output::{Ended, Limits, Tally};
 use crate::consume_output::{Printed, print};
+use crate::consume_printer::{Layout, PrintArgs};
+use crate::consume_range::{Begin, ends, keep_stable, leave_out_offline};
 use crate::consume_shared::{self, Repeats, Sharing};
 use crate::filter_report::Seen;
-use crate::record_filter::FilterArgs;
-use crate::record_format::{self, Template};
+use crate::record_filter::{Filter, FilterArgs};
+use crate::units;
+
+/// Decoded records can be far larger than their fetch.
+const BUFFER_BYTES_MAX: usize = 128 << 20;
 
 #[derive(Debug, Args)]
 pub struct ConsumeArgs {
@@ -63,11 +67,14 @@ pub struct ConsumeArgs {
     #[arg(short, long, value_name = "N", conflicts_with = "group")]
     partition: Vec<i32>,
     /// Exit after this many records
-    #[arg(short = 'n', long, value_name = "N")]
+    #[arg(short = 'n', long, value_name = "N", alias = "max-messages")]
     max: Option<u64>,
-    /// Exit if no record arrives for this many seconds
-    #[arg(short, long, value_name = "SECONDS")]
+    /// Exit if no record arrives for this many seconds, or for a period such as 2m
+    #[arg(short, long, value_name = "SECONDS", value_parser = units::seconds)]
     timeout: Option<f64>,
+    /// Same as --timeout, in milliseconds
+    #[arg(long, hide = true, conflicts_with = "timeout")]
+    timeout_ms: Option<u32>,
     /// Exit at the current end of the partitions; starts at the earliest offset unless --offset is set
     #[arg(short = 'e', long, conflicts_with = "group")]
     until_end: bool,
@@ -85,52 +92,29 @@ pub struct ConsumeArgs {
     /// stable offset
     #[arg(long)]
     committed: bool,
-    /// Print keys
-    #[arg(short, long)]
-    keys: bool,
-    /// Print headers
-    #[arg(short = 'H', long)]
-    headers: bool,
-    /// Print partitions and offsets
-    #[arg(short = 'O', long)]
-    offsets: bool,
-    /// Print timestamps
-    #[arg(short = 'T', long)]
-    timestamps: bool,
-    /// Print a table with one row per record
-    #[arg(long, conflicts_with_all = ["keys", "headers", "offsets", "timestamps", "format"])]
-    table: bool,
-    /// Output template: %t topic, %p partition, %o offset, %T timestamp, %h headers, %k key, %v value, \n, \t
-    #[arg(long, value_name = "TEMPLATE", conflicts_with_all = ["keys", "headers", "offsets", "timestamps"])]
-    format: Option<String>,
+    /// `read_committed` is the same as --committed
+    #[arg(long, hide = true, conflicts_with_all = ["committed", "share"], value_parser = ["read_committed", "read_uncommitted"])]
+    isolation_level: Option<String>,
     #[command(flatten)]
-    cluster: ClusterArgs,
+    print: PrintArgs,
+    #[command(flatten)]
+    connect: Connect,
 }
 
 pub async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
-    // From the end to the end there is nothing to find.
-    args.from_beginning |= args.offset.is_none() && (args.until_end || args.until.is_some());
+    args.apply_implied_flags();
     let begin = args
         .offset
         .as_deref()
         .map(Begin::parse)
         .transpose()
         .map_err(Usage)?;
-    let template = Template::parse(&args.format.clone().unwrap_or_else(|| args.template())).map_err(Usage)?;
-    let mut filter = args.filter.filter().map_err(Usage)?;
+    let layout = args.print.layout()?;
+    let filter = args.filter.filter().await.map_err(Usage)?;
     args.until_time()?;
-    let write = |record: &ConsumerRecord, out: &mut Vec<u8>| {
-        let fits = filter.fits(record);
-        if fits {
-            args.write(&template, record, out);
-        } else if filter.seen.records == 1 {
-            args.warn_early(&filter.seen);
-        }
-        fits
-    };
     let mut limits = args.limits();
     if args.share {
-        return args.share(&limits, &template).await;
+        return args.share(&limits, layout, filter).await;
     }
     let mut config = ConsumerConfig {
         group_id: args.group.clone(),
@@ -142,7 +126,7 @@ pub async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
     if args.committed {
         config.set("isolation.level", "read_committed")?;
     }
-    let client = args.cluster.connect.client_with(Some(&mut config)).await?;
+    let client = args.connect.client_with(Some(&mut config)).await?;
     let mut consumer = Consumer::new(client.clone(), config)?;
     let mut offline = Vec::new();
     if args.group.is_some() {
@@ -154,15 +138,22 @@ pub async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
         offline = args.assign(&client, &mut consumer, begin, &mut limits).await?;
     }
     args.say_what_is_awaited();
-    if args.table {
-        gracchus_terminal::output::text(record_format::TABLE_HEAD)?;
-    }
+    let mut printer = args.print.start(&client, &args.connect, layout, filter)?;
+    printer.show_progress(&consumer, &limits).await?;
+    let write = async |record: &ConsumerRecord, out: &mut Vec<u8>| {
+        let fits = printer.write(record, out).await;
+        if !fits && printer.filter.seen.records == 1 {
+            args.warn_early(&printer.filter.seen);
+        }
+        fits
+    };
     // Before this a signal ends the process by itself: nothing is to be put in order yet.
     let stop = StopSignals::listen()?;
     let outcome = read(&mut consumer, &limits, stop, write).await;
     close(consumer, &outcome).await?;
     let tally = outcome?;
-    report_filter(&filter.seen, &tally)?;
+    printer.finish()?;
+    report_filter(&printer.filter.seen, &tally)?;
     match tally.ended {
         // Who set no end could reach none.
         Ended::Stopped(code) if limits.max.is_some() || limits.ends.is_some() => Err(Exit(code).into()),
@@ -170,7 +161,7 @@ pub async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
             anyhow::bail!("some partitions were not read: {}", offline.join("; "))
         }
         Ended::Done if tally.records == 0 && limits.ends.is_some() => {
-            args.say_that_nothing_is_there(filter.seen.records);
+            args.say_that_nothing_is_there(printer.filter.seen.records);
             Ok(())
         }
         _ => Ok(()),
@@ -211,17 +202,16 @@ impl ConsumeArgs {
         }
     }
 
-    fn write(&self, template: &Template, record: &ConsumerRecord, out: &mut Vec<u8>) {
-        match self.cluster.output {
-            Format::Table if self.table => out.extend_from_slice(record_format::row(record).as_bytes()),
-            Format::Table => template.write(record, out),
-            Format::Json => out.extend_from_slice(format!("{}\n", record_format::json(record)).as_bytes()),
-        }
+    fn apply_implied_flags(&mut self) {
+        // From the end to the end there is nothing to find.
+        self.from_beginning |= self.offset.is_none() && (self.until_end || self.until.is_some());
+        self.timeout = self.timeout.or(self.timeout_ms.map(|ms| f64::from(ms) / 1000.0));
+        self.committed |= self.isolation_level.as_deref() == Some("read_committed");
     }
 
     /// Reads in a share group.
-    async fn share(&self, limits: &Limits, template: &Template) -> anyhow::Result<()> {
-        if !self.filter.is_empty() {
+    async fn share(&self, limits: &Limits, layout: Layout, filter: Filter) -> anyhow::Result<()> {
+        if !filter.is_empty() {
             let why = "--share cannot be used with --grep, --key, --header or --where: a share consumer \
                  must acknowledge every record, so records that do not match would be consumed without \
                  being shown; omit --share and --group to search the topic";
@@ -236,14 +226,12 @@ impl ConsumeArgs {
             config.acquire_mode = AcquireMode::RecordLimit;
             config.max_poll_records = config.max_poll_records.min(max);
         }
-        let client = self.cluster.connect.client_with(Some(&mut config)).await?;
+        let client = self.connect.client_with(Some(&mut config)).await?;
         for topic in &self.topics {
             client.topic(topic, client::WhenMissing::Fail).await?;
         }
         self.say_what_is_awaited();
-        if self.table {
-            gracchus_terminal::output::text(record_format::TABLE_HEAD)?;
-        }
+        let mut printer = self.print.start(&client, &self.connect, layout, filter)?;
         let sharing = Sharing {
             config,
             topics: &self.topics,
@@ -257,8 +245,12 @@ impl ConsumeArgs {
                 false => Repeats::Written,
             },
         };
-        let write = |it: &ShareRecord, out: &mut Vec<u8>| self.write(template, &it.record, out);
-        match consume_shared::read(client, sharing, limits, write).await?.ended {
+        let write = async |it: &ShareRecord, out: &mut Vec<u8>| {
+            printer.write(&it.record, out).await;
+        };
+        let tally = consume_shared::read(client, sharing, limits, write).await?;
+        printer.finish()?;
+        match tally.ended {
             Ended::Stopped(code) if limits.max.is_some() => Err(Exit(code).into()),
             _ => Ok(()),
         }
@@ -270,21 +262,6 @@ impl ConsumeArgs {
             moment.ok_or_else(|| Usage(format!("invalid time `{text}`; expected {}", times::EXPECTED)))
         };
         self.until.as_deref().map(read).transpose()
-    }
-
-    /// The template that the flags amount to.
-    fn template(&self) -> String {
-        let shown = [
-            (self.timestamps, "%T\\t"),
-            (self.offsets, "%t-%p@%o\\t"),
-            (self.headers, "%h\\t"),
-            (self.keys, "%k\\t"),
-        ];
-        let columns = shown
-            .iter()
-            .filter(|(is_shown, _)| *is_shown)
-            .map(|(_, column)| *column);
-        columns.chain(["%v\\n"]).collect()
     }
 
     /// Takes the partitions by itself, each from where it was told to begin. Yields those that are left out, and why: nobody
@@ -387,180 +364,13 @@ impl ConsumeArgs {
     }
 }
 
-/// Where to begin in a partition.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Begin {
-    End(OffsetReset),
-    Offset(i64),
-    /// The last so many records.
-    Last(i64),
-    /// The first record of at least this time.
-    Time(Moment),
-}
-
-impl Begin {
-    pub(crate) fn parse(text: &str) -> Result<Begin, String> {
-        let wrong = || {
-            format!(
-                "invalid start position `{text}`; expected earliest, latest, an offset, -N, or a time: {}",
-                times::EXPECTED
-            )
-        };
-        match (text, text.strip_prefix('-').unwrap_or(text).parse::<i64>()) {
-            ("earliest" | "beginning", _) => Ok(Begin::End(OffsetReset::Earliest)),
-            ("latest" | "end", _) => Ok(Begin::End(OffsetReset::Latest)),
-            (_, Ok(count)) if text.starts_with('-') && count >= 0 => Ok(Begin::Last(count)),
-            (_, Ok(offset)) if offset >= 0 => Ok(Begin::Offset(offset)),
-            _ => {
-                let time = Moment::parse(text.strip_prefix('@').unwrap_or(text));
-                time.map(Begin::Time).ok_or_else(wrong)
-            }
-        }
-    }
-
-    async fn seek(
-        self,
-        client: &Client,
-        consumer: &mut Consumer,
-        partitions: &[TopicPartition],
-    ) -> anyhow::Result<()> {
-        let from: BTreeMap<TopicPartition, i64> = match self {
-            Begin::End(end) => {
-                for partition in partitions {
-                    consumer.seek_to(partition, end)?;
-                }
-                return Ok(());
-            }
-            Begin::Offset(offset) => {
-                let first = consumer.beginning_offsets(partitions).await?;
-                // An offset in an open transaction exists, whether or not it may be read yet.
-                let end = ends(client, partitions, OffsetSpec::Latest).await?;
-                within(offset, &first, &end)?
-            }
-            Begin::Last(count) => {
-                let first = consumer.beginning_offsets(partitions).await?;
-                let end = consumer.end_offsets(partitions).await?;
-                let from = |(partition, end): (TopicPartition, i64)| {
-                    let first = first.get(&partition).copied().unwrap_or(0);
-                    (partition, end.saturating_sub(count).max(first))
-                };
-                end.into_iter().map(from).collect()
-            }
-            Begin::Time(time) => {
-                eprintln!("starting at {}", time.shown());
-                for partition in partitions {
-                    consumer.seek_to_time(partition, time.0)?;
-                }
-                return Ok(());
-            }
-        };
-        for (partition, offset) in &from {
-            consumer.seek(partition, *offset)?;
-        }
-        Ok(())
-    }
-}
-
-/// Takes out the partitions that nobody leads, as long as there are others; each with the reason.
-async fn leave_out_offline(
-    client: &Client,
-    partitions: &mut Vec<TopicPartition>,
-) -> anyhow::Result<Vec<String>> {
-    let mut found = offsets(client, partitions, OffsetSpec::Latest).await?;
-    if found.values().all(Result::is_err) {
-        return Ok(Vec::new());
-    }
-    let mut offline = Vec::new();
-    partitions.retain(|partition| match found.remove(partition) {
-        Some(Err(error)) => {
-            eprintln!("note: skipping {partition}: {error}");
-            offline.push(format!("{partition}: {error}"));
-            false
-        }
-        _ => true,
-    });
-    Ok(offline)
-}
-
-/// The same offset in each partition, or what is nearest to it; an error where no partition has come so far.
-fn within(
-    wanted: i64,
-    first: &BTreeMap<TopicPartition, i64>,
-    end: &BTreeMap<TopicPartition, i64>,
-) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
-    let mut from = BTreeMap::new();
-    let mut notes = Vec::new();
-    let held = |partition: &TopicPartition, first: i64, end: i64| match end - first {
-        ..=0 => format!("{partition} has no records"),
-        _ => format!("{partition} has offsets {first} to {}", end - 1),
-    };
-    for (partition, end) in end {
-        let first = first.get(partition).copied().unwrap_or(0);
-        let nearest = wanted.clamp(first, first.max(*end));
-        if nearest != wanted {
-            notes.push(held(partition, first, *end));
-        }
-        from.insert(partition.clone(), nearest);
-    }
-    if end.values().all(|end| wanted > *end) {
-        let hint = times::hint_for_offset(wanted)
-            .map(|hint| format!("; {hint}"))
-            .unwrap_or_default();
-        anyhow::bail!("offset {wanted} is out of range: {}{hint}", notes.join(", "));
-    }
-    for note in notes {
-        eprintln!("note: {note}; starting at the nearest offset");
-    }
-    Ok(from)
-}
-
-/// An offset of each partition; where there is none at or after a time, the end.
-async fn ends(
-    client: &Client,
-    partitions: &[TopicPartition],
-    spec: OffsetSpec,
-) -> anyhow::Result<BTreeMap<TopicPartition, i64>> {
-    let found = offsets(client, partitions, spec).await?;
-    let latest = offsets(client, partitions, OffsetSpec::Latest).await?;
-    let mut ends = BTreeMap::new();
-    for (partition, outcome) in found {
-        let end = outcome?.offset.or(offset(&latest, &partition));
-        ends.insert(partition, end.unwrap_or(0));
-    }
-    Ok(ends)
-}
-
-/// Moves ends back to the last stable offsets, which readers of what is committed do not pass; yields those it has moved.
-async fn keep_stable(
-    client: &Client,
-    ends: &mut BTreeMap<TopicPartition, i64>,
-) -> anyhow::Result<Vec<(TopicPartition, i64)>> {
-    let wanted = ends
-        .keys()
-        .map(|partition| (partition.clone(), OffsetSpec::Latest));
-    let wanted = wanted.collect();
-    let mut moved = Vec::new();
-    for (partition, found) in client
-        .list_offsets(&wanted, IsolationLevel::ReadCommitted)
-        .await?
-    {
-        if let (Some(stable), Some(end)) = (found?.offset, ends.get_mut(&partition))
-            && stable < *end
-        {
-            *end = stable;
-            moved.push((partition, stable));
-        }
-    }
-    Ok(moved)
-}
-
 /// Reads and writes records until a limit or a signal. Records fetched but not written stay unread: the consumer is put
 /// back before them, so that what it commits is what was written. `write` says whether a record counts.
 pub async fn read(
     consumer: &mut Consumer,
     limits: &Limits,
     mut stop: StopSignals,
-    write: impl FnMut(&ConsumerRecord, &mut Vec<u8>) -> bool,
+    write: impl AsyncFnMut(&ConsumerRecord, &mut Vec<u8>) -> bool,
 ) -> anyhow::Result<Tally> {
     let mut tally = Tally {
         records: 0,
@@ -580,7 +390,7 @@ async fn read_to_limit(
     stop: &mut StopSignals,
     tally: &mut Tally,
     unwritten: &mut Vec<ConsumerRecord>,
-    mut write: impl FnMut(&ConsumerRecord, &mut Vec<u8>) -> bool,
+    mut write: impl AsyncFnMut(&ConsumerRecord, &mut Vec<u8>) -> bool,
 ) -> anyhow::Result<Ended> {
     let mut out = Vec::new();
     let mut last = Instant::now();
@@ -600,13 +410,13 @@ async fn read_to_limit(
         }
         let (mut taken, mut written) = (0, 0);
         for record in unwritten.iter() {
-            if limits.is_reached(tally.records + written) {
+            if limits.is_reached(tally.records + written) || out.len() > BUFFER_BYTES_MAX {
                 break;
             }
             taken += 1;
             // A fetch does not stop at the end that was set.
             let end = limits.ends.as_ref().and_then(|ends| ends.get(&record.partition));
-            written += u64::from(end.is_none_or(|end| record.offset < *end) && write(record, &mut out));
+            written += u64::from(end.is_none_or(|end| record.offset < *end) && write(record, &mut out).await);
         }
         let stopped = match print(&mut out, stop).await? {
             Printed::Whole(stopped) => stopped,
@@ -640,45 +450,4 @@ fn is_at(consumer: &Consumer, ends: Option<&BTreeMap<TopicPartition, i64>>) -> b
     let is_read =
         |(partition, end): (&TopicPartition, &i64)| consumer.position(partition).is_some_and(|at| at >= *end);
     ends.iter().all(is_read)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn places_to_begin_are_told_apart() {
-        assert_eq!(Begin::parse("earliest"), Ok(Begin::End(OffsetReset::Earliest)));
-        assert_eq!(Begin::parse("17"), Ok(Begin::Offset(17)));
-        assert_eq!(Begin::parse("-5"), Ok(Begin::Last(5)));
-        for time in ["@1700000000000", "@1700000000"] {
-            assert_eq!(Begin::parse(time), Ok(Begin::Time(Moment(1_700_000_000_000))));
-        }
-        for time in ["-15m", "14:30", "2026-12-17"] {
-            assert!(matches!(Begin::parse(time), Ok(Begin::Time(_))), "{time}");
-        }
-        for bad in ["", "soon", "@soon", "-x", "--5", "1.5"] {
-            assert!(
-                Begin::parse(bad).unwrap_err().contains("invalid start position"),
-                "{bad}"
-            );
-        }
-    }
-
-    #[test]
-    fn an_offset_that_no_partition_has_reached_is_refused() {
-        let of = |offsets: [i64; 2]| -> BTreeMap<TopicPartition, i64> {
-            let partitions = (0..).map(|partition| TopicPartition::new("t", partition));
-            partitions.zip(offsets).collect()
-        };
-        let (first, end) = (of([0, 8]), of([5, 20]));
-        assert_eq!(within(3, &first, &end).unwrap(), of([3, 8]));
-        assert_eq!(within(9, &first, &end).unwrap(), of([5, 9]));
-        assert_eq!(within(20, &first, &end).unwrap(), of([5, 20]));
-        let error = within(21, &first, &end).unwrap_err().to_string();
-        assert_eq!(
-            error,
-            "offset 21 is out of range: t-0 has offsets 0 to 4, t-1 has offsets 8 to 19"
-        );
-    }
 }

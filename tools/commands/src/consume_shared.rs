@@ -47,7 +47,7 @@ pub async fn read(
     client: Client,
     mut sharing: Sharing<'_>,
     limits: &Limits,
-    write: impl FnMut(&ShareRecord, &mut Vec<u8>),
+    write: impl AsyncFnMut(&ShareRecord, &mut Vec<u8>),
 ) -> anyhow::Result<Tally> {
     sharing.config.acknowledgement_mode = AcknowledgementMode::Explicit;
     let mut consumer = ShareConsumer::new(client, sharing.config)?;
@@ -74,7 +74,7 @@ async fn read_to_limit(
     verdict: Acknowledge,
     mut repeats: Repeats,
     count: &mut u64,
-    mut write: impl FnMut(&ShareRecord, &mut Vec<u8>),
+    mut write: impl AsyncFnMut(&ShareRecord, &mut Vec<u8>),
 ) -> anyhow::Result<Ended> {
     let (mut stop, mut last) = (StopSignals::listen()?, Instant::now());
     while !limits.is_reached(*count) {
@@ -94,7 +94,7 @@ async fn read_to_limit(
                 break;
             }
             if repeats.admit(record) {
-                write(record, &mut out);
+                write(record, &mut out).await;
                 written.push(record);
             } else {
                 has_repeat = true;

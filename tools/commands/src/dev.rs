@@ -23,6 +23,7 @@ use super::server::{ended, log_to_stdout};
 use super::web::{Beside, Ports};
 pub use crate::clock::now_ms;
 use crate::node_config::{COPIES, described, identity, log_what_does_nothing, variables};
+use crate::units;
 
 const HOST: &str = "localhost";
 const PORT: u16 = 9092;
@@ -81,7 +82,7 @@ pub struct DevArgs {
     #[arg(long, value_name = "DIR", num_args = 0..=1)]
     tiered_storage: Option<Option<PathBuf>>,
     /// Override a Kafka configuration key of the node; repeatable
-    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = crate::connect::key_value)]
+    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = units::config)]
     overrides: Vec<(String, String)>,
 }
 

@@ -6,8 +6,8 @@ use gracchus_terminal::output::{harmless, joined};
 use model::counted;
 use serde_json::Value;
 
-pub(super) const OPERATORS: &str = "--where accepts PATH, PATH=TEXT or PATH~REGEX, without quotes or spaces \
-     around the parts; repeat it for multiple conditions";
+const OPERATORS: &str = "--where accepts PATH, PATH=TEXT or PATH~REGEX, without quotes or spaces \
+     around the parts, or a filter such as `value.total > 100 && value.status == 'PAID'`";
 
 /// How many field names a message suggests.
 const NAMES_MAX: usize = 20;
@@ -24,6 +24,10 @@ pub(super) struct Seen {
     other_values: u64,
     has_schema_ids: bool,
     names: BTreeSet<String>,
+    /// Records on which the expressions had a result, those on which one failed, and the first cause.
+    evaluated: u64,
+    failed: u64,
+    failure: Option<String>,
 }
 
 /// How many records had the field of a `--where`, and how many met the condition.
@@ -111,6 +115,16 @@ impl Seen {
         self.fields.iter().any(|field| field.present == 0)
     }
 
+    /// Returns whether the record passes.
+    pub(super) fn add_evaluation(&mut self, outcome: Result<bool, String>) -> bool {
+        self.evaluated += u64::from(outcome.is_ok());
+        outcome.unwrap_or_else(|cause| {
+            self.failed += 1;
+            self.failure.get_or_insert(cause);
+            false
+        })
+    }
+
     pub(super) fn add_rejected_key(&mut self, key: Option<&[u8]>) {
         let is_control = |it: char| it.is_control() && !it.is_whitespace();
         match key {
@@ -143,7 +157,7 @@ impl Seen {
     pub(super) fn findings(&self) -> Vec<Finding> {
         let hint = match self.has_schema_ids {
             true => {
-                "; the data looks encoded with a registry schema (Avro, Protobuf or JSON Schema), which the console decodes"
+                "; the data looks encoded with a registry schema (Avro, Protobuf or JSON Schema), and was not decoded"
             }
             false => "; --grep searches the bytes",
         };
@@ -167,6 +181,16 @@ impl Seen {
             add(
                 format!("--where skipped {records} whose value is not JSON{hint}"),
                 self.json_values == 0,
+            );
+        }
+        if let Some(cause) = &self.failure {
+            add(
+                format!(
+                    "--where failed on {}: {}",
+                    counted(self.failed, "record"),
+                    harmless(cause)
+                ),
+                self.evaluated == 0,
             );
         }
         if self.json_values > 0 {

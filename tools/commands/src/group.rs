@@ -63,10 +63,11 @@ pub struct ResetArgs {
     /// offsets; for a streams group, of its source topics]
     #[arg(short, long)]
     topic: Vec<String>,
-    /// Target: earliest, latest, an offset, +N or -N to shift, or a time: -15m, 14:30, 2026-12-17T14:30,
-    /// @SECONDS
-    #[arg(long, value_name = "POSITION", allow_hyphen_values = true)]
-    to: String,
+    /// Use all topics with committed offsets; this is the default
+    #[arg(long, conflicts_with = "topic")]
+    all_topics: bool,
+    #[command(flatten)]
+    to: reset::TargetArgs,
     /// Create the group as a share group if it does not exist
     #[arg(long)]
     share: bool,
@@ -234,7 +235,7 @@ async fn delete_offsets(args: DeleteOffsetsArgs) -> anyhow::Result<()> {
 }
 
 async fn reset(args: ResetArgs) -> anyhow::Result<()> {
-    let target = reset::parse(&args.to).map_err(Usage)?;
+    let target = args.to.target().map_err(Usage)?;
     let client = args.cluster.connect.client().await?;
     if let Some(active) = active_members(&client, &args.group).await {
         anyhow::ensure!(!args.execute, active);

@@ -6,8 +6,9 @@ use text::{Decoder, LineEnds, Lines};
 use tokio::sync::mpsc;
 
 use super::{input_csv, input_sample};
+use crate::input_array::Elements;
 pub use crate::input_source::Numbered;
-use crate::input_source::{Input, NumberedLines, Source, explained, line_bytes_max};
+use crate::input_source::{Entry, Input, Items, NumberedLines, Place, Source, explained, line_bytes_max};
 
 /// How far the reading thread may be ahead of the producer.
 const AHEAD_LINES_MAX: usize = 10_000;
@@ -15,13 +16,14 @@ const AHEAD_BYTES_MAX: usize = 16 << 20;
 
 impl Source {
     /// The lines that are records. Blocks until the input begins. Stop at the first error.
-    pub(super) fn lines<'a>(
+    pub(super) fn entries<'a>(
         &self,
         input: impl Read + 'a,
         warn: fn(&str),
-    ) -> anyhow::Result<NumberedLines<'a>> {
+    ) -> anyhow::Result<Items<'a, Entry>> {
         let size = self.max_request_size;
-        Ok(match self.input {
+        let lines = match self.input {
+            Input::JsonArray => return Ok(Box::new(Elements::new(input, size))),
             Input::Text => self.text_lines(input, warn)?,
             Input::Raw => numbered(BufReader::new(input), LineEnds::Lf, size),
             Input::Json => {
@@ -29,7 +31,13 @@ impl Source {
                 without(lines, |line| line.trim_ascii().is_empty())
             }
             Input::Csv => input_csv::objects(input, self, warn)?,
-        })
+        };
+        Ok(Box::new(lines.map(|line| {
+            line.map(|(number, bytes)| Entry {
+                place: Place::Line(number),
+                bytes,
+            })
+        })))
     }
 
     fn text_lines<'a>(&self, mut input: impl Read + 'a, warn: fn(&str)) -> io::Result<NumberedLines<'a>> {
@@ -67,7 +75,7 @@ impl Source {
                 Some("the input is not UTF-8 text; its bytes are written unchanged, split at each line feed")
             }
             Some(Some(b'[')) => Some(
-                "the input is one JSON array, but each line becomes a record; `jq -c '.[]'` prints one element per line",
+                "the input is one JSON array, but each line becomes a record; -i json-array writes each element",
             ),
             Some(Some(_)) => Some(
                 "the input has JSON on several lines, but each line becomes a record; `jq -c .` prints one value per line",
@@ -150,12 +158,19 @@ fn without_empty_end(lines: NumberedLines<'_>, warn: fn(&str)) -> NumberedLines<
 pub fn read_ahead(
     open: impl FnOnce() -> anyhow::Result<NumberedLines<'static>> + Send + 'static,
 ) -> mpsc::Receiver<Numbered> {
+    read_ahead_by(open, |(_, line)| line.len())
+}
+
+pub(crate) fn read_ahead_by<T: Send + 'static>(
+    open: impl FnOnce() -> anyhow::Result<Items<'static, T>> + Send + 'static,
+    size: fn(&T) -> usize,
+) -> mpsc::Receiver<anyhow::Result<T>> {
     let (sender, receiver) = mpsc::channel(AHEAD_LINES_MAX);
     let runtime = tokio::runtime::Handle::current();
     std::thread::spawn(move || {
         let mut bytes = 0;
         for line in open().unwrap_or_else(|error| Box::new(std::iter::once(Err(error)))) {
-            bytes += line.as_ref().map_or(0, |(_, line)| line.len());
+            bytes += line.as_ref().map_or(0, size);
             let is_last = line.is_err();
             if sender.blocking_send(line).is_err() || is_last {
                 return;

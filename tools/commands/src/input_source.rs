@@ -1,11 +1,51 @@
 //! The format and limits of a producer's input, shared by the line reader and the CSV reader.
 
+use std::fmt;
+
 use clap::ValueEnum;
 
 /// A line number, from 1, and the line without its terminator.
 pub type Numbered = anyhow::Result<(u64, Vec<u8>)>;
 
 pub(crate) type NumberedLines<'a> = Box<dyn Iterator<Item = Numbered> + 'a>;
+
+/// Where a record is in the input.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Place {
+    Line(u64),
+    /// The elements of an array may share a line.
+    Element {
+        number: u64,
+        line: u64,
+    },
+}
+
+impl Place {
+    /// What `--skip-lines` and `--resume` count.
+    pub(crate) fn number(self) -> u64 {
+        match self {
+            Place::Line(number) | Place::Element { number, .. } => number,
+        }
+    }
+}
+
+impl fmt::Display for Place {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Place::Line(line) => write!(f, "line {line}"),
+            Place::Element { number, line } => write!(f, "element {number} on line {line}"),
+        }
+    }
+}
+
+/// The text of one record.
+#[derive(Debug)]
+pub(crate) struct Entry {
+    pub(crate) place: Place,
+    pub(crate) bytes: Vec<u8>,
+}
+
+pub(crate) type Items<'a, T> = Box<dyn Iterator<Item = anyhow::Result<T>> + 'a>;
 
 /// What a line of the input is.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
@@ -15,6 +55,8 @@ pub(crate) enum Input {
     Text,
     /// A record as printed by `gracchus consume -o json`, with key, headers, timestamp and partition
     Json,
+    /// An element of a JSON array, as the value
+    JsonArray,
     /// A CSV row, after a header row; the value is a JSON object with a string for each column
     Csv,
     /// Like text, but without decoding or warnings: only LF and CRLF end a line, and every line is a record

@@ -3,6 +3,7 @@
 use std::io::{self, BufWriter, Write as _};
 use std::path::{Path, PathBuf};
 
+use crate::units;
 use anyhow::Context as _;
 use clap::{Args, Subcommand, ValueEnum};
 use gracchus_log_dump::{Decoder, Findings, Indexes, Options, Records, Texts, dump_file};
@@ -25,7 +26,7 @@ pub struct DumpArgs {
     #[arg(long, value_enum)]
     decoder: Option<DecoderName>,
     /// Maximum number of bytes to read from each segment
-    #[arg(long, value_name = "BYTES")]
+    #[arg(long, value_name = "BYTES", value_parser = units::amount::<u64>(units::Unit::Bytes, 0))]
     max_bytes: Option<u64>,
     /// Verify indexes against their segments and print only mismatches
     #[arg(long)]
@@ -62,7 +63,11 @@ pub fn run(command: &LogCommand) -> anyhow::Result<()> {
                 .with_context(|| path.display().to_string())?
                 .map(|entry| entry.map(|entry| entry.path()))
                 .collect::<io::Result<Vec<PathBuf>>>()?;
-            inside.retain(|path| path.is_file());
+            let is_index = |path: &Path| {
+                path.extension()
+                    .is_some_and(|it| it == "index" || it == "timeindex")
+            };
+            inside.retain(|path| path.is_file() && (!args.verify_indexes || is_index(path)));
             inside.sort();
             files.extend(inside);
         } else {

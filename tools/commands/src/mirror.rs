@@ -13,7 +13,8 @@ use gracchus_terminal::signals::{StopSignals, until_signal};
 use mirror::{Mirror, MirrorError, Names, Notice, NoticeKind, Progress, Selection, Until, Verified};
 use serde_json::{Value, json};
 
-use crate::connect::{ClusterArgs, Connect, key_value};
+use crate::connect::{ClusterArgs, Connect};
+use crate::units;
 
 /// How often a person is told how far it is.
 const TELL_EVERY: Duration = Duration::from_secs(5);
@@ -51,7 +52,7 @@ pub struct MirrorArgs {
     #[arg(long, value_name = "FILE")]
     from_config: Option<PathBuf>,
     /// Client configuration property for the source, like -X
-    #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = units::config)]
     from_setting: Vec<(String, String)>,
     /// Topic to mirror; repeatable [default: all that do not start with __]
     #[arg(long, value_name = "NAME")]
@@ -82,7 +83,7 @@ pub struct MirrorArgs {
     replication_factor: Option<i16>,
     /// Refresh interval for topics, configuration, group offsets and ACLs; also how long the source must be
     /// idle for `promote`
-    #[arg(long, value_name = "MS", default_value_t = 5000, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "MS", default_value_t = 5000, value_parser = units::amount::<u32>(units::Unit::Milliseconds, 1))]
     interval_ms: u32,
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -110,6 +111,7 @@ impl MirrorArgs {
             bootstrap_server: Some(from.clone()),
             command_config: self.from_config.clone(),
             settings: self.from_setting.clone(),
+            ..Connect::default()
         };
         // The usual hints name the target's flags, so the cause is put into words.
         let source = source

@@ -16,6 +16,7 @@ use serde_json::{Value, json};
 
 use crate::connect::ClusterArgs;
 use crate::produce::{make_transactional, producer_config, topic_to_write};
+use crate::units;
 use crate::workload::latencies::Latencies;
 use crate::workload::payload::Payload;
 use crate::workload::producing::{Load, Observer, TRANSACTION_DURATION, produce};
@@ -42,7 +43,7 @@ pub struct ProduceArgs {
     #[arg(short = 'n', long, value_name = "N", default_value_t = 1_000_000)]
     records: u64,
     /// Value size in bytes
-    #[arg(short, long, value_name = "BYTES", default_value_t = 100)]
+    #[arg(short, long, value_name = "BYTES", default_value_t = 100, value_parser = units::amount::<usize>(units::Unit::Bytes, 0))]
     size: usize,
     /// Records per second; latency counts from each record's scheduled send time [default: unlimited]
     #[arg(short, long, value_name = "N")]
@@ -52,7 +53,7 @@ pub struct ProduceArgs {
     keys: Option<u64>,
     /// Produce in transactions, committing at this interval in milliseconds [default: no transactions; 3000
     /// with -X transactional.id]
-    #[arg(long, value_name = "MS", value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, value_name = "MS", value_parser = units::amount::<u64>(units::Unit::Milliseconds, 1))]
     transaction_ms: Option<u64>,
     /// Acknowledgements required: all (in-sync replicas), 1 (leader) or 0
     #[arg(long)]
@@ -77,7 +78,7 @@ pub struct ConsumeArgs {
     #[arg(short = 'n', long, value_name = "N")]
     records: Option<u64>,
     /// Exit if no record arrives for this many seconds
-    #[arg(short, long, value_name = "SECONDS", default_value_t = 10.0)]
+    #[arg(short, long, value_name = "SECONDS", default_value_t = 10.0, value_parser = units::seconds)]
     timeout: f64,
     #[command(flatten)]
     cluster: ClusterArgs,
@@ -91,7 +92,7 @@ pub struct LatencyArgs {
     #[arg(short = 'n', long, value_name = "N", default_value_t = 10_000)]
     records: u64,
     /// Value size in bytes, at least 16
-    #[arg(short, long, value_name = "BYTES", default_value_t = 100)]
+    #[arg(short, long, value_name = "BYTES", default_value_t = 100, value_parser = units::amount::<usize>(units::Unit::Bytes, 0))]
     size: usize,
     /// Records per second
     #[arg(short, long, value_name = "N", default_value_t = 1000.0)]

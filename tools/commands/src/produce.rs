@@ -1,20 +1,16 @@
 //! `gracchus produce`: write records, one for each line of the input.
 
-use std::collections::VecDeque;
 use std::fs::File;
-use std::io::{self, IsTerminal as _, Seek as _, SeekFrom};
+use std::io::{self, IsTerminal as _};
 use std::os::fd::AsFd as _;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use broker::format::new_id;
 use bytes::Bytes;
 use clap::Args;
-use client::{
-    Client, ClientError, CreateMode, Delivery, NewTopic, Producer, ProducerConfig, Sent, Topic, WhenMissing,
-};
+use client::{Client, CreateMode, NewTopic, Producer, ProducerConfig, Topic, WhenMissing};
 use gracchus_terminal::bar::follow_file;
 use gracchus_terminal::failure::{Exit, Usage};
 use gracchus_terminal::output::Format;
@@ -27,17 +23,14 @@ use wire::records::RecordHeader;
 
 use crate::connect::{ClusterArgs, PATIENCE, key_value};
 use crate::input_csv;
-use crate::input_lines::read_ahead;
-use crate::input_source::{Input, Numbered, Source};
+use crate::input_lines::read_ahead_by;
+use crate::input_source::{Entry, Input, Place, Source};
 use crate::produce_transaction::{self, Fate};
-use crate::progress::{Origin, OtherInput, Progress, ProgressFile, Way, fingerprint};
-use crate::record_input::{Line, LineFormat};
+use crate::produce_writing::{Entries, Records, Writing, check_file};
+use crate::progress::{Progress, ProgressFile, Way};
+use crate::record_input::LineFormat;
+use crate::schema::encoding::EncodingArgs;
 use crate::topic;
-
-/// Records on their way of which the answer is awaited.
-const WINDOW: usize = 10_000;
-/// How often the progress is saved while it goes on.
-const SAVE_EVERY: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Args)]
 pub struct ProduceArgs {
@@ -49,10 +42,13 @@ pub struct ProduceArgs {
     /// Key for records that have none
     #[arg(short, long, conflicts_with = "key_separator")]
     key: Option<String>,
+    /// Field of the JSON value, or CSV column, to use as the key, such as id or customer.id
+    #[arg(long, value_name = "PATH", conflicts_with_all = ["key", "key_separator"])]
+    key_field: Option<String>,
     /// Produce one record with this value instead of reading input
     #[arg(short, long, conflicts_with_all = ["input", "skip_lines", "resume"])]
     value: Option<String>,
-    /// Format of each input line
+    /// What one record is in the input
     #[arg(short, long, value_enum, default_value_t)]
     input: Input,
     /// Separator between key and value; \t is a tab
@@ -73,7 +69,7 @@ pub struct ProduceArgs {
     /// Text that stands for null in a key, value or CSV field
     #[arg(long, value_name = "TEXT")]
     null: Option<String>,
-    /// Skip this many lines at the start of the input
+    /// Skip this many lines, or array elements, at the start of the input
     #[arg(long, value_name = "N", default_value_t = 0)]
     skip_lines: u64,
     /// Record progress in this file, and resume from it when run again with the same input
@@ -87,8 +83,10 @@ pub struct ProduceArgs {
     #[arg(long)]
     acks: Option<String>,
     /// Compression codec: none, gzip, snappy, lz4 or zstd
-    #[arg(short = 'z', long, value_name = "CODEC")]
+    #[arg(short = 'z', long, value_name = "CODEC", alias = "compression-codec")]
     compression: Option<String>,
+    #[command(flatten)]
+    encoding: EncodingArgs,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -100,6 +98,10 @@ pub async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     let mut config = producer_config(args.acks.as_deref(), args.compression.as_deref())?;
     let client = args.cluster.connect.client_with(Some(&mut config)).await?;
     let transaction = args.transactional_id(&mut config)?;
+    let encoding = args
+        .encoding
+        .open(&client, &args.cluster.connect, &args.topic, args.input)
+        .await?;
     let topic = topic_to_write(&client, &args.topic).await?;
     let partitions = i32::try_from(topic.partitions.len()).unwrap_or(i32::MAX);
     if let Some(wanted) = args.partition.filter(|wanted| *wanted >= partitions) {
@@ -108,7 +110,11 @@ pub async fn run(args: ProduceArgs) -> anyhow::Result<()> {
             args.topic
         );
     }
-    let format = args.format(partitions);
+    let mut records = Records {
+        format: args.format(partitions),
+        encoding,
+        skip: args.skip_lines,
+    };
     let (file, progress) = match &args.resume {
         Some(path) => {
             let (file, progress) = ProgressFile::open(path, args.way(&topic))?;
@@ -116,16 +122,13 @@ pub async fn run(args: ProduceArgs) -> anyhow::Result<()> {
         }
         None => (None, Progress::default()),
     };
-    let source = args.source(&format, &config, &input, file.as_ref());
+    let source = args.source(&records.format, &config, &input, file.as_ref());
     if args.value.is_none() {
-        check_file(
-            &input,
-            &source,
-            &format,
-            args.skip_lines,
-            file.as_ref(),
-            progress.clone(),
-        )?;
+        let checked = check_file(&input, &source, &mut records, file.as_ref(), progress.clone());
+        tokio::select! {
+            checked = checked => checked.map_err(|error| anyhow::anyhow!("{error:#}; nothing was written"))?,
+            () = follow_file(input.try_clone(), args.cluster.output, "checking") => {}
+        }
     }
     let producer = Producer::new(client, config);
     if transaction.is_some() {
@@ -137,7 +140,7 @@ pub async fn run(args: ProduceArgs) -> anyhow::Result<()> {
     let shown = follow_file(input.try_clone(), args.cluster.output, "producing");
     let lines = args.lines(source, input);
     let all = async {
-        let ended = writing.write(lines, &format, args.skip_lines).await;
+        let ended = writing.write(lines, &mut records).await;
         // What was sent before a mistake is still to be confirmed.
         producer.flush().await;
         ended
@@ -173,6 +176,11 @@ impl ProduceArgs {
     }
 
     fn check_separators(&self) -> Result<(), Usage> {
+        if self.input == Input::JsonArray && self.key_separator.is_some() {
+            return Err(Usage(
+                "--key-separator cannot be used with --input json-array; use --key-field".to_owned(),
+            ));
+        }
         match (self.input == Input::Csv, &self.key_separator, self.csv_separator) {
             (true, Some(_), _) => Err(Usage(
                 "--key-separator cannot be used with --input csv".to_owned(),
@@ -204,14 +212,17 @@ impl ProduceArgs {
         }
     }
 
-    fn lines(&self, source: Source, input: File) -> mpsc::Receiver<Numbered> {
+    fn lines(&self, source: Source, input: File) -> Entries {
         if let Some(value) = &self.value {
             return one_line(value.clone().into_bytes());
         }
         if source.is_terminal {
             eprintln!("each line is a record; press Ctrl-D to finish");
         }
-        read_ahead(move || source.lines(input, |warning| eprintln!("warning: {warning}")))
+        read_ahead_by(
+            move || source.entries(input, |warning| eprintln!("warning: {warning}")),
+            |it| it.bytes.len(),
+        )
     }
 
     fn open(&self) -> anyhow::Result<File> {
@@ -235,6 +246,7 @@ impl ProduceArgs {
             topic: self.topic.clone(),
             is_json: self.input == Input::Json,
             key: self.key.clone(),
+            key_field: self.key_field.clone(),
             key_separator: self.key_separator.as_ref().map(|text| text.replace("\\t", "\t")),
             null: self.null.clone(),
             partition: self.partition,
@@ -248,6 +260,7 @@ impl ProduceArgs {
         // The separator makes other records of the same lines.
         let input = match (self.input, &self.key_separator) {
             (Input::Json, _) => "json".to_owned(),
+            (Input::JsonArray, _) => "json-array".to_owned(),
             (Input::Csv, _) => "csv".to_owned(),
             (Input::Text | Input::Raw, None) => "text".to_owned(),
             (Input::Text | Input::Raw, Some(separator)) => format!("text with keys before {separator:?}"),
@@ -371,259 +384,11 @@ pub(crate) async fn topic_to_write(client: &Client, name: &str) -> anyhow::Resul
     }
 }
 
-/// Where the input is a file, nothing is written unless every line of it can be.
-fn check_file(
-    mut file: &File,
-    source: &Source,
-    format: &LineFormat,
-    skip: u64,
-    kept: Option<&ProgressFile>,
-    mut progress: Progress,
-) -> anyhow::Result<()> {
-    if !file.metadata()?.is_file() {
-        return Ok(());
-    }
-    let start = file.stream_position()?;
-    let unwritten = |error| anyhow::anyhow!("{error:#}; nothing was written");
-    let mut number = 0;
-    // The pass that writes gives the warnings.
-    for numbered in source.lines(file, |_| {}).map_err(unwritten)? {
-        let line;
-        (number, line) = numbered.map_err(unwritten)?;
-        if number > skip {
-            let checked = format.read(&line, number);
-            let checked =
-                checked.map_err(|error| anyhow::anyhow!("line {number}: {error}; nothing was written"))?;
-            if let Some(kept) = kept {
-                let known = progress.has(&checked.origin, fingerprint(&line));
-                known.map_err(|OtherInput| {
-                    anyhow::anyhow!("line {number}: {}; nothing was written", kept.other_input())
-                })?;
-            }
-        }
-    }
-    check_length(number, kept, &progress)?;
-    file.seek(SeekFrom::Start(start))?;
-    Ok(())
-}
-
-/// An input that ends before what was written of it is another one.
-fn check_length(lines: u64, kept: Option<&ProgressFile>, progress: &Progress) -> anyhow::Result<()> {
-    match kept {
-        Some(kept) if lines < progress.last_line() => anyhow::bail!(
-            "the input ends at line {lines}, but an earlier run wrote line {}: {}",
-            progress.last_line(),
-            kept.other_input()
-        ),
-        _ => Ok(()),
-    }
-}
-
-fn one_line(line: Vec<u8>) -> mpsc::Receiver<Numbered> {
+fn one_line(line: Vec<u8>) -> Entries {
     let (lines, reader) = mpsc::channel(1);
-    let _ = lines.try_send(Ok((1, line)));
+    let _ = lines.try_send(Ok(Entry {
+        place: Place::Line(1),
+        bytes: line,
+    }));
     reader
-}
-
-/// A record on its way.
-#[derive(Debug)]
-struct Flying {
-    line: u64,
-    origin: Origin,
-    fingerprint: u64,
-    sent: Sent,
-}
-
-/// Writing lines, and what has become of them: known however it ends.
-struct Writing<'a> {
-    producer: &'a Producer,
-    on_their_way: VecDeque<Flying>,
-    progress: Progress,
-    file: Option<ProgressFile>,
-    saved: Instant,
-    /// Records that were written.
-    records: u64,
-    /// Records that were written by an earlier run.
-    before: u64,
-    /// All lines up to this one are written, or were before.
-    lines: u64,
-    /// Written behind a line that was not.
-    apart: u64,
-    /// Records that were sent, and of which no answer came.
-    unknown: u64,
-    failure: Option<(u64, ClientError)>,
-}
-
-impl<'a> Writing<'a> {
-    fn new(producer: &'a Producer, progress: Progress, file: Option<ProgressFile>) -> Writing<'a> {
-        Writing {
-            producer,
-            on_their_way: VecDeque::new(),
-            progress,
-            file,
-            saved: Instant::now(),
-            records: 0,
-            before: 0,
-            lines: 0,
-            apart: 0,
-            unknown: 0,
-            failure: None,
-        }
-    }
-
-    /// Sends a record for each line until the input ends, a line is wrong, or a delivery fails. May be dropped at any time:
-    /// what is on its way is known then.
-    async fn write(
-        &mut self,
-        mut lines: mpsc::Receiver<Numbered>,
-        format: &LineFormat,
-        skip: u64,
-    ) -> anyhow::Result<()> {
-        self.lines = skip;
-        let mut number = 0;
-        // Deliveries are taken while the input is awaited: who types hears at once that a line was refused.
-        while let Some(numbered) = self.next_line(&mut lines).await? {
-            let line;
-            (number, line) = numbered?;
-            if number <= skip {
-                continue;
-            }
-            self.send(&line, number, format).await?;
-            self.confirm().await;
-            if self.failure.is_some() {
-                return Ok(());
-            }
-            self.save_now_and_then()?;
-        }
-        match self.failure {
-            Some(_) => Ok(()),
-            None => check_length(number, self.file.as_ref(), &self.progress),
-        }
-    }
-
-    /// The next line of the input; `None` at its end, and when a delivery fails before there is one.
-    async fn next_line(&mut self, lines: &mut mpsc::Receiver<Numbered>) -> anyhow::Result<Option<Numbered>> {
-        loop {
-            let first = self.on_their_way.front_mut();
-            let answer = async {
-                match first {
-                    Some(first) => (&mut first.sent).await,
-                    None => std::future::pending().await,
-                }
-            };
-            let outcome = tokio::select! {
-                biased;
-                line = lines.recv() => return Ok(line),
-                outcome = answer => outcome,
-            };
-            self.take_first(Some(outcome));
-            if self.failure.is_some() {
-                return Ok(None);
-            }
-            self.save_now_and_then()?;
-        }
-    }
-
-    /// Sends the record of a line, unless it is written.
-    async fn send(&mut self, line: &[u8], number: u64, format: &LineFormat) -> anyhow::Result<()> {
-        let read = format.read(line, number);
-        let Line { record, origin } = read.map_err(|error| anyhow::anyhow!("line {number}: {error}"))?;
-        let mut print = 0;
-        if let Some(file) = &self.file {
-            print = fingerprint(line);
-            match self.progress.has(&origin, print) {
-                Ok(false) => {}
-                Ok(true) => {
-                    self.before += 1;
-                    self.progress.left_out(origin);
-                    return Ok(());
-                }
-                Err(OtherInput) => {
-                    let told = file.other_input();
-                    // It stays the progress of the other one.
-                    self.file = None;
-                    anyhow::bail!("line {number}: {told}");
-                }
-            }
-        }
-        let sent = self.producer.send(record).await;
-        self.on_their_way.push_back(Flying {
-            line: number,
-            origin,
-            fingerprint: print,
-            sent: sent.with_context(|| format!("line {number}"))?,
-        });
-        Ok(())
-    }
-
-    /// Notes what has been answered; waits for that when too much is on its way.
-    async fn confirm(&mut self) {
-        loop {
-            let is_full = self.on_their_way.len() >= WINDOW;
-            let Some(first) = self.on_their_way.front_mut() else {
-                return;
-            };
-            let outcome = match first.sent.answer() {
-                Some(outcome) => outcome,
-                None if is_full => (&mut first.sent).await,
-                None => return,
-            };
-            self.take_first(Some(outcome));
-        }
-    }
-
-    /// Notes what became of the first record; `None` when nobody knows.
-    fn take_first(&mut self, outcome: Option<Result<Delivery, ClientError>>) {
-        let Some(Flying {
-            line,
-            origin,
-            fingerprint,
-            ..
-        }) = self.on_their_way.pop_front()
-        else {
-            return;
-        };
-        match outcome {
-            Some(Ok(_)) => {
-                self.progress.written(origin, fingerprint);
-                self.records += 1;
-                if self.failure.is_none() && self.unknown == 0 {
-                    self.lines = line;
-                } else {
-                    self.apart += 1;
-                }
-                return;
-            }
-            Some(Err(error)) => {
-                self.failure.get_or_insert((line, error));
-            }
-            None => self.unknown += 1,
-        }
-        self.progress.left_out(origin);
-    }
-
-    fn save_now_and_then(&mut self) -> anyhow::Result<()> {
-        match &self.file {
-            Some(file) if self.saved.elapsed() >= SAVE_EVERY => {
-                self.saved = Instant::now();
-                file.save(&self.progress)
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Notes what has become of all records by now.
-    fn settle(&mut self) -> anyhow::Result<()> {
-        while let Some(first) = self.on_their_way.front() {
-            let outcome = first.sent.answer();
-            self.take_first(outcome);
-        }
-        if let Some(file) = &self.file {
-            file.save(&self.progress)?;
-        }
-        match self.failure.take() {
-            Some((line, error)) => Err(anyhow::Error::from(error).context(format!("line {line}"))),
-            None => Ok(()),
-        }
-    }
 }

@@ -45,7 +45,7 @@ struct Whose {
 #[derive(Debug, Args)]
 pub struct SetArgs {
     /// Quotas to set: `producer_byte_rate`, `consumer_byte_rate`, `request_percentage` or
-    /// `controller_mutation_rate`; for an IP address, `connection_creation_rate`
+    /// `controller_mutation_rate`; for an IP address, `connection_creation_rate`. Byte rates take units, as in 1MB
     #[arg(required = true, value_name = "QUOTA=NUMBER", value_parser = limit)]
     limits: Vec<(String, f64)>,
     #[command(flatten)]
@@ -66,7 +66,7 @@ pub struct UnsetArgs {
 }
 
 fn limit(text: &str) -> Result<(String, f64), String> {
-    let (name, value) = crate::connect::key_value(text)?;
+    let (name, value) = crate::units::config(text)?;
     let number = value.parse().ok().filter(|it: &f64| it.is_finite());
     Ok((name, number.ok_or_else(|| format!("`{value}` is not a number"))?))
 }

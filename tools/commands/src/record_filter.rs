@@ -1,11 +1,13 @@
 //! Which records `gracchus consume` prints: by key, value, headers, and fields of JSON values.
 
 use clap::Args;
-use client::ConsumerRecord;
+use console::messages::{Decoder, Filter as Expression};
 use regex::bytes::{Regex, RegexBuilder};
 use serde_json::Value;
 
-use super::filter_report::{FieldCounts, OPERATORS, Seen};
+use super::filter_report::{FieldCounts, Seen};
+use crate::json_path;
+use crate::schema::decoding::Message;
 
 #[derive(Debug, Default, Args)]
 pub(crate) struct FilterArgs {
@@ -19,11 +21,11 @@ pub(crate) struct FilterArgs {
     /// Only records with this header, optionally with a matching value; repeatable
     #[arg(long, value_name = "NAME[=REGEX]")]
     header: Vec<String>,
-    /// Only records whose JSON value has a matching field, as in `user.id=7`, `items[0].name~^a` or `error`;
-    /// repeatable
-    #[arg(long = "where", value_name = "PATH[=TEXT|~REGEX]")]
+    /// Only records for which a filter in the console's language is true, as in `value.total > 100 &&
+    /// key.startsWith('c-')`, or whose value has a matching field: `user.id=7`, `items[0].name~^a`, `error`; repeatable
+    #[arg(long = "where", value_name = "FILTER", alias = "filter")]
     fields: Vec<String>,
-    /// Match case-insensitively
+    /// Match case-insensitively, except in the console's filter language
     #[arg(short, long)]
     ignore_case: bool,
 }
@@ -35,6 +37,7 @@ pub(crate) struct Filter {
     key: Option<Regex>,
     headers: Vec<(String, Option<Regex>)>,
     fields: Vec<Field>,
+    expressions: Vec<Expression>,
     pub(super) seen: Seen,
 }
 
@@ -59,12 +62,21 @@ enum Wanted {
 }
 
 impl FilterArgs {
-    /// Whether nothing is asked for.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.grep.is_none() && self.key.is_none() && self.header.is_empty() && self.fields.is_empty()
+    pub(crate) async fn filter(&self) -> Result<Filter, String> {
+        let (mut expressions, mut paths) = (Vec::new(), Vec::new());
+        for text in &self.fields {
+            match expression(text).await? {
+                Some(expression) => expressions.push(expression),
+                None => paths.push(text),
+            }
+        }
+        Ok(Filter {
+            expressions,
+            ..self.matching(paths)?
+        })
     }
 
-    pub(crate) fn filter(&self) -> Result<Filter, String> {
+    fn matching(&self, paths: Vec<&String>) -> Result<Filter, String> {
         let regex = |text: &str| {
             let built = RegexBuilder::new(text).case_insensitive(self.ignore_case).build();
             built.map_err(|error| format!("invalid regular expression `{text}`: {error}"))
@@ -82,18 +94,7 @@ impl FilterArgs {
             Ok::<_, String>((name.to_owned(), wanted))
         };
         let field = |text: &String| {
-            let end = text.find(['=', '~']).unwrap_or(text.len());
-            let (path, rest) = text.split_at(end);
-            if let Some(at) = path
-                .find(['<', '>', '!'])
-                .or(rest.starts_with("==").then_some(end))
-            {
-                let operator: String = text[at..]
-                    .chars()
-                    .take_while(|it| "<>!=~".contains(*it))
-                    .collect();
-                return Err(format!("unknown operator `{operator}` in `{text}`; {OPERATORS}"));
-            }
+            let (path, rest) = split_condition(text);
             let wanted = match rest.split_at_checked(1) {
                 Some(("=", text)) if self.ignore_case && text.contains(char::is_alphabetic) => {
                     Wanted::Match(exactly(text)?)
@@ -106,14 +107,55 @@ impl FilterArgs {
             let path = steps(path)?;
             Ok::<_, String>((Field { path, wanted }, counts))
         };
-        let (fields, counts) = self.fields.iter().map(field).collect::<Result<_, _>>()?;
+        let (fields, counts) = paths.into_iter().map(field).collect::<Result<_, _>>()?;
         Ok(Filter {
             anywhere: self.grep.as_deref().map(regex).transpose()?,
             key: self.key.as_deref().map(key).transpose()?,
             headers: self.header.iter().map(header).collect::<Result<_, _>>()?,
             fields,
+            expressions: Vec::new(),
             seen: Seen::new(counts),
         })
+    }
+}
+
+fn split_condition(text: &str) -> (&str, &str) {
+    text.split_at(text.find(['=', '~']).unwrap_or(text.len()))
+}
+
+/// `None` for `PATH`, `PATH=TEXT` and `PATH~REGEX`.
+async fn expression(text: &str) -> Result<Option<Expression>, String> {
+    let (path, rest) = split_condition(text);
+    let has_operator = path.contains(['<', '>', '!']) || rest.starts_with("==");
+    // A field's name may have these too, as in `price (EUR)=5`.
+    if !has_operator
+        && !["(", "&&", "||", " in ", "['", "[\""]
+            .iter()
+            .any(|it| path.contains(it))
+    {
+        return Ok(None);
+    }
+    let error = match Expression::new("", "", text).await {
+        Ok(expression) => return Ok(Some(expression)),
+        Err(error) => error.message,
+    };
+    // `total>390` starts inside the value, as a path does.
+    if let Ok(expression) = Expression::new("", "", &format!("value.{text}")).await {
+        return Ok(Some(expression));
+    }
+    let hint = if error.contains("unknown variable") {
+        "; a field of the value is value.NAME"
+    } else {
+        ""
+    };
+    match has_operator
+        || ["value", "key", "headers", "has("]
+            .iter()
+            .any(|it| text.starts_with(it))
+            && rest.is_empty()
+    {
+        true => Err(format!("invalid filter `{text:.200}`: {error}{hint}")),
+        false => Ok(None),
     }
 }
 
@@ -165,7 +207,32 @@ impl Field {
 
 impl Filter {
     /// Whether a record has all that is asked for.
-    pub(crate) fn fits(&mut self, record: &ConsumerRecord) -> bool {
+    pub(crate) fn fits(&mut self, message: &Message<'_>, decoder: &Decoder) -> bool {
+        let fits = self.matches(message);
+        if !fits || self.expressions.is_empty() {
+            return fits;
+        }
+        let record = decoder.decode(message.record);
+        let outcome = self
+            .expressions
+            .iter()
+            .map(|it| it.passes(&record))
+            .find(|it| *it != Ok(true));
+        self.seen.add_evaluation(outcome.unwrap_or(Ok(true)))
+    }
+
+    /// Whether every record passes.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.anywhere.is_none()
+            && self.key.is_none()
+            && self.headers.is_empty()
+            && self.fields.is_empty()
+            && self.expressions.is_empty()
+    }
+
+    /// Patterns search both the bytes and their decoded form.
+    fn matches(&mut self, message: &Message<'_>) -> bool {
+        let record = message.record;
         let matches = |regex: &Regex, bytes: Option<&[u8]>| regex.is_match(bytes.unwrap_or_default());
         let is_somewhere = |regex: &Regex| {
             let has = |header: wire::records::RecordHeader| {
@@ -173,6 +240,10 @@ impl Filter {
             };
             matches(regex, record.key.as_deref())
                 || matches(regex, record.value.as_deref())
+                || [&message.key, &message.value]
+                    .into_iter()
+                    .flatten()
+                    .any(|it| regex.is_match(it.json.as_bytes()))
                 || record.headers.iter().any(has)
         };
         let has_header = |(name, wanted): &(String, Option<Regex>)| {
@@ -183,9 +254,17 @@ impl Filter {
         };
         self.seen.records += 1;
         let has_key = self.key.as_ref().is_none_or(|regex| {
-            let is_match = record.key.as_deref().is_some_and(|key| regex.is_match(key));
+            let decoded = message.key.as_ref().and_then(|it| json_path::text(&it.json));
+            let is_match = [
+                record.key.as_deref(),
+                message.key(),
+                decoded.as_deref().map(str::as_bytes),
+            ]
+            .into_iter()
+            .flatten()
+            .any(|key| regex.is_match(key));
             if !is_match {
-                self.seen.add_rejected_key(record.key.as_deref());
+                self.seen.add_rejected_key(message.key());
             }
             is_match
         });
@@ -195,7 +274,7 @@ impl Filter {
         if self.fields.is_empty() || !(fits || self.seen.lacks_a_field()) {
             return fits;
         }
-        let Some(value) = self.seen.parse_value(record.value.as_deref()) else {
+        let Some(value) = self.seen.parse_value(message.value()) else {
             return false;
         };
         let mut has_fields = true;
@@ -213,6 +292,7 @@ impl Filter {
 mod tests {
     use bytes::Bytes;
     use clap::Parser;
+    use client::ConsumerRecord;
     use model::TopicPartition;
     use wire::records::{RecordHeader, RecordHeaders};
 
@@ -225,7 +305,8 @@ mod tests {
     }
 
     fn filter(line: &[&str]) -> Result<Filter, String> {
-        Line::parse_from([&["consume"], line].concat()).args.filter()
+        let args = Line::parse_from([&["consume"], line].concat()).args;
+        args.matching(args.fields.iter().collect())
     }
 
     fn record() -> ConsumerRecord {
@@ -247,7 +328,7 @@ mod tests {
 
     #[test]
     fn a_record_has_to_have_all_that_is_asked_for() {
-        let fits = |line: &[&str]| filter(line).unwrap().fits(&record());
+        let fits = |line: &[&str]| filter(line).unwrap().matches(&(&record()).into());
         for line in [
             &[][..],
             &["--key", "~^order-1"],
@@ -294,7 +375,7 @@ mod tests {
                 key: key.map(Bytes::from),
                 ..record()
             };
-            filter(&["--key", wanted]).unwrap().fits(&record)
+            filter(&["--key", wanted]).unwrap().matches(&(&record).into())
         };
         assert!(fits("a+b@x.com", Some("a+b@x.com")) && fits("~user-1", Some("user-10")));
         assert!(!fits("user-1", Some("user-10")) && !fits("", None));

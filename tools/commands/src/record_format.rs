@@ -1,11 +1,14 @@
 //! How `gracchus consume` prints a record: a template, or a JSON object a line.
 
+use std::io::{self, Write as _};
+
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use client::ConsumerRecord;
 use gracchus_terminal::times::Moment;
-use serde_json::{Value, json};
+
+use crate::schema::decoding::{Decoded, Message};
 
 /// Longer keys are cut in tables.
 const KEY_WIDTH: usize = 22;
@@ -27,11 +30,13 @@ enum Piece {
     Headers,
     Key,
     Value,
+    DecodedKey,
+    DecodedValue,
 }
 
 impl Template {
     /// Reads a template: `%t` topic, `%p` partition, `%o` offset, `%T` timestamp, `%e` leader epoch, `%h` headers, `%k`
-    /// key, `%v` value, `%%` a percent sign, and `\n`, `\t`, `\r`, `\0`, `\\`.
+    /// key, `%v` value, `%K` and `%V` the same decoded, `%%` a percent sign, and `\n`, `\t`, `\r`, `\0`, `\\`.
     pub(crate) fn parse(text: &str) -> Result<Template, String> {
         let mut pieces = Vec::new();
         let mut plain = String::new();
@@ -51,11 +56,13 @@ impl Template {
                         Some('e') => Piece::Epoch,
                         Some('h') => Piece::Headers,
                         Some('k') => Piece::Key,
+                        Some('K') => Piece::DecodedKey,
+                        Some('V') => Piece::DecodedValue,
                         Some('v' | 's') => Piece::Value,
                         other => {
                             let given = other.map(String::from).unwrap_or_default();
                             return Err(format!(
-                                "unknown placeholder `%{given}`; expected %t %p %o %T %e %h %k %v"
+                                "unknown placeholder `%{given}`; expected %t %p %o %T %e %h %k %v %K %V"
                             ));
                         }
                     };
@@ -86,8 +93,16 @@ impl Template {
         Ok(Template { pieces })
     }
 
+    /// Whether it prints a decoded key or value.
+    pub(crate) fn decodes(&self) -> bool {
+        self.pieces
+            .iter()
+            .any(|it| matches!(it, Piece::DecodedKey | Piece::DecodedValue))
+    }
+
     /// Appends a record. What is absent shows as `null`.
-    pub(crate) fn write(&self, record: &ConsumerRecord, out: &mut Vec<u8>) {
+    pub(crate) fn write(&self, message: &Message<'_>, out: &mut Vec<u8>) {
+        let record = message.record;
         let bytes = |value: &Option<Bytes>, out: &mut Vec<u8>| {
             out.extend_from_slice(value.as_deref().unwrap_or(b"null"))
         };
@@ -111,6 +126,8 @@ impl Template {
                 }
                 Piece::Key => bytes(&record.key, out),
                 Piece::Value => bytes(&record.value, out),
+                Piece::DecodedKey => out.extend_from_slice(message.key().unwrap_or(b"null")),
+                Piece::DecodedValue => out.extend_from_slice(message.value().unwrap_or(b"null")),
             }
         }
     }
@@ -121,12 +138,13 @@ pub(crate) const TABLE_HEAD: &str =
     "TIME                      PARTITION   OFFSET       KEY                    VALUE\n";
 
 /// A record as a line of that table: times of this machine's zone, and a short key.
-pub(crate) fn row(record: &ConsumerRecord) -> String {
-    let text = |bytes: &Option<Bytes>| match bytes {
+pub(crate) fn row(message: &Message<'_>) -> String {
+    let record = message.record;
+    let text = |bytes: Option<&[u8]>| match bytes {
         Some(bytes) => String::from_utf8_lossy(bytes).replace(['\n', '\r', '\t'], " "),
         None => "-".to_owned(),
     };
-    let mut key = text(&record.key);
+    let mut key = text(message.key());
     if key.chars().count() > KEY_WIDTH {
         key = key.chars().take(KEY_WIDTH - 1).chain(['\u{2026}']).collect();
     }
@@ -134,40 +152,61 @@ pub(crate) fn row(record: &ConsumerRecord) -> String {
     let (partition, offset) = (record.partition.partition, record.offset);
     format!(
         "{time:<25} {partition:<11} {offset:<12} {key:<KEY_WIDTH$} {}\n",
-        text(&record.value)
+        text(message.value())
     )
 }
 
 /// A record as JSON, which [`super::record_input`] reads. Bytes that are no text stand in base64 under `{"base64": ..}`.
-pub(crate) fn json(record: &ConsumerRecord) -> String {
-    // One after the other: a header of two bytes would be hundreds as a JSON value.
-    let mut line = r#"{"headers":["#.to_owned();
-    for (index, header) in record.headers.iter().enumerate() {
-        if index > 0 {
-            line.push(',');
+/// A key or value with a schema is given a second time, decoded.
+pub(crate) fn json(message: &Message<'_>, out: &mut Vec<u8>) -> io::Result<()> {
+    let ConsumerRecord {
+        partition,
+        offset,
+        timestamp,
+        key,
+        value,
+        ..
+    } = message.record;
+    out.extend(br#"{"headers":"#);
+    headers(message.record, out)?;
+    member(br#","key":"#, key.as_deref(), out)?;
+    write!(
+        out,
+        r#","offset":{offset},"partition":{},"timestamp":{timestamp}"#,
+        partition.partition
+    )?;
+    member(br#","topic":"#, Some(partition.topic.as_bytes()), out)?;
+    member(br#","value":"#, value.as_deref(), out)?;
+    for (name, decoded) in [("key", &message.key), ("value", &message.value)] {
+        if let Some(Decoded { schema_id, json }) = decoded {
+            write!(out, r#","{name}_schema_id":{schema_id},"{name}_json":{json}"#)?;
         }
-        line += &json!({ "key": text(&Some(header.key)), "value": text(&header.value) }).to_string();
     }
-    let others = json!({
-        "topic": &*record.partition.topic,
-        "partition": record.partition.partition,
-        "offset": record.offset,
-        "timestamp": record.timestamp,
-        "key": text(&record.key),
-        "value": text(&record.value),
-    });
-    line += "],";
-    line + others.to_string().trim_start_matches('{')
+    out.write_all(b"}\n")
 }
 
-fn text(bytes: &Option<Bytes>) -> Value {
-    let Some(bytes) = bytes else {
-        return Value::Null;
-    };
-    match std::str::from_utf8(bytes) {
-        Ok(text) => text.into(),
-        Err(_) => json!({ "base64": BASE64_STANDARD.encode(bytes) }),
+/// A record's headers as a JSON array.
+pub(crate) fn headers(record: &ConsumerRecord, out: &mut Vec<u8>) -> io::Result<()> {
+    out.push(b'[');
+    for (index, header) in record.headers.iter().enumerate() {
+        out.extend((index > 0).then_some(b','));
+        member(br#"{"key":"#, Some(&header.key), out)?;
+        member(br#","value":"#, header.value.as_deref(), out)?;
+        out.push(b'}');
     }
+    out.write_all(b"]")
+}
+
+fn member(prefix: &[u8], bytes: Option<&[u8]>, out: &mut Vec<u8>) -> io::Result<()> {
+    out.extend_from_slice(prefix);
+    match bytes.map(str::from_utf8).transpose() {
+        Ok(text) => Ok(serde_json::to_writer(out, &text)?),
+        Err(_) => out.write_all(as_base64(bytes.unwrap_or_default()).as_bytes()),
+    }
+}
+
+pub(crate) fn as_base64(bytes: &[u8]) -> String {
+    [r#"{"base64":""#, &BASE64_STANDARD.encode(bytes), r#""}"#].concat()
 }
 
 #[cfg(test)]
@@ -197,7 +236,7 @@ mod tests {
     fn a_template_puts_every_part_in_its_place() {
         let template = Template::parse("%t-%p@%o %T e%e %h %k=%v 100%%\\n").unwrap();
         let mut out = Vec::new();
-        template.write(&record(), &mut out);
+        template.write(&(&record()).into(), &mut out);
         assert_eq!(out, b"t-3@42 1000 e7 h=1 null=v\xff 100%\n");
     }
 
@@ -210,9 +249,11 @@ mod tests {
 
     #[test]
     fn bytes_that_are_no_text_are_base64_in_json() {
-        let json: Value = serde_json::from_str(&json(&record())).unwrap();
+        let mut out = Vec::new();
+        json(&(&record()).into(), &mut out).unwrap();
+        let json: serde_json::Value = serde_json::from_slice(&out).unwrap();
         assert_eq!(json["value"]["base64"], "dv8=");
-        assert_eq!(json["key"], Value::Null);
+        assert_eq!(json["key"], serde_json::Value::Null);
         assert_eq!(json["headers"][0]["value"], "1");
     }
 }

@@ -5,10 +5,13 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use client::ProducerRecord;
-use serde_json::{Map, Value};
+use gracchus_terminal::output::{harmless, joined};
+use serde::Deserialize as _;
+use serde_json::{Map, Value, json};
 use wire::records::RecordHeader;
 
 use super::files::{json_error, unknown_field};
+use super::json_path;
 use super::progress::Origin;
 
 /// How much of a line an error shows.
@@ -22,6 +25,8 @@ pub(crate) struct LineFormat {
     /// The key of every record that has none of its own.
     pub(crate) key: Option<String>,
     pub(crate) key_separator: Option<String>,
+    /// The field of the value that is the key.
+    pub(crate) key_field: Option<String>,
     pub(crate) null: Option<String>,
     /// The partition of every record.
     pub(crate) partition: Option<i32>,
@@ -37,19 +42,34 @@ pub(crate) struct LineFormat {
 pub(crate) struct Line {
     pub(crate) record: ProducerRecord,
     pub(crate) origin: Origin,
+    /// Of the key and of the value.
+    pub(crate) exported: [Exported; 2],
+}
+
+/// What an export says about a key or a value that has a schema.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct Exported {
+    /// Its decoded form.
+    pub(crate) json: Option<Bytes>,
+    /// The schema that must encode it, because the export lacks its bytes.
+    pub(crate) schema_id: Option<i32>,
 }
 
 impl LineFormat {
     /// Reads the line of this number, which counts from 1.
     pub(crate) fn read(&self, line: &[u8], number: u64) -> Result<Line, String> {
-        let read = if self.is_json {
+        let mut read = if self.is_json {
             self.read_json(line)?
         } else {
             Line {
                 record: self.read_text(line)?,
                 origin: Origin::default(),
+                exported: Default::default(),
             }
         };
+        if let Some(path) = &self.key_field {
+            read.take_key_from(path)?;
+        }
         let partition = read.record.partition.unwrap_or(0);
         if self.partitions > 0 && !(0..self.partitions).contains(&partition) {
             return Err(format!(
@@ -100,15 +120,18 @@ impl LineFormat {
         ];
         let fields: Map<String, Value> =
             serde_json::from_slice(line).map_err(|error| not_an_object(line, &error))?;
-        if let Some(stranger) = fields.keys().find(|name| !KNOWN.contains(&name.as_str())) {
+        if let Some(stranger) = fields
+            .keys()
+            .find(|name| !KNOWN.contains(&name.as_str()) && !is_about_schema(name))
+        {
             return Err(format!(
                 "unknown field `{stranger}`; expected {} (to produce each line as a value, omit -i json)",
                 KNOWN.join(", ")
             ));
         }
-        let value = fields
-            .get("value")
-            .ok_or("a record needs a `value`, which may be null")?;
+        if !fields.contains_key("value") && !fields.contains_key("value_json") {
+            return Err("a record needs a `value`, which may be null".to_owned());
+        }
         let number = |name: &str| match fields.get(name) {
             None | Some(Value::Null) => Ok(None),
             Some(value) => match value.as_i64().filter(|number| *number >= 0) {
@@ -133,20 +156,106 @@ impl LineFormat {
             }
             Some(_) => return Err("`headers` must be an array of objects with `key` and `value`".to_owned()),
         }
-        let key = match fields.get("key") {
-            None | Some(Value::Null) => self.key.clone().map(Bytes::from),
-            Some(key) => read_bytes("key", key)?,
-        };
+        let ((key, of_key), (value, of_value)) = (
+            read_part("key", &fields, line)?,
+            read_part("value", &fields, line)?,
+        );
         let record = ProducerRecord {
             topic: self.topic.clone(),
             partition: self.partition.or(of_input.filter(|_| !self.repartitions)),
             timestamp: number("timestamp")?,
-            key,
-            value: read_bytes("value", value)?,
+            key: key.or_else(|| self.key.clone().map(Bytes::from)),
+            value,
             headers,
         };
-        Ok(Line { record, origin })
+        Ok(Line {
+            record,
+            origin,
+            exported: [of_key, of_value],
+        })
     }
+}
+
+impl Line {
+    /// A tombstone keeps its key.
+    fn take_key_from(&mut self, path: &str) -> Result<(), String> {
+        let Some(json) = self.exported[1].json.as_ref().or(self.record.value.as_ref()) else {
+            return Ok(());
+        };
+        let members = json_path::members(json)
+            .map_err(|error| format!("--key-field: the value is {}", not_an_object(json, &error)))?;
+        let Some(field) = json_path::field(&members, path) else {
+            let names = members
+                .iter()
+                .take(20)
+                .map(|(name, _)| harmless(&format!("{name:.60}")));
+            return Err(format!(
+                "--key-field: no field `{path}`; the fields are {}",
+                joined(names, ", ")
+            ));
+        };
+        self.record.key = json_path::text(field.get()).map(|text| text.into_owned().into());
+        self.exported[0] = Exported::default();
+        Ok(())
+    }
+}
+
+fn is_about_schema(name: &str) -> bool {
+    matches!(
+        name.split_once('_'),
+        Some(("key" | "value", "json" | "schema_id" | "base64"))
+    )
+}
+
+/// `gracchus consume` exports the bytes as NAME, beside NAME_json. The console exports the decoded text as NAME, and the bytes as
+/// NAME_base64 if encoding would not restore them.
+fn read_part(
+    name: &str,
+    fields: &Map<String, Value>,
+    line: &[u8],
+) -> Result<(Option<Bytes>, Exported), String> {
+    let member = |suffix: &str| {
+        fields
+            .iter()
+            .find(|(key, _)| key.strip_prefix(name) == Some(suffix))
+    };
+    let bytes = read_bytes(name, fields.get(name).unwrap_or(&Value::Null))?;
+    let schema_id = member("_schema_id")
+        .map(|(key, id)| i32::deserialize(id).map_err(|_| format!("`{key}` must be an integer")))
+        .transpose()?;
+    let json = member("_json").and_then(|(key, _)| {
+        Some(Bytes::from(
+            json_path::field(&json_path::members(line).ok()?, key)?
+                .get()
+                .to_owned(),
+        ))
+    });
+    let is_encoded = bytes.as_ref().is_some_and(|it| it.starts_with(&[0]));
+    Ok(match member("_base64") {
+        _ if !fields.contains_key(name) => (json.clone(), Exported { json, schema_id }),
+        _ if bytes.is_none() => (None, Exported::default()),
+        Some((key, text)) => (
+            read_bytes(key, &json!({ "base64": text }))?,
+            Exported {
+                json: bytes,
+                schema_id: None,
+            },
+        ),
+        None if is_encoded => (
+            bytes,
+            Exported {
+                json,
+                schema_id: None,
+            },
+        ),
+        None => (
+            bytes,
+            Exported {
+                json: None,
+                schema_id,
+            },
+        ),
+    })
 }
 
 /// Why a line of JSON Lines is not an object.
@@ -154,7 +263,9 @@ pub(super) fn not_an_object(line: &[u8], error: &serde_json::Error) -> String {
     let cause = match line.trim_ascii() {
         _ if str::from_utf8(line).is_err() => "it is not valid UTF-8; save the file as UTF-8",
         [0xef, 0xbb, 0xbf, ..] => "it starts with a byte order mark",
-        [b'[', ..] => "it starts a JSON array; `jq -c '.[]'` prints one element per line",
+        [b'[', ..] => {
+            "it starts a JSON array; `gracchus produce -i json-array` writes each element as a value"
+        }
         b"{" => "it continues on the next line; `jq -c .` prints one object per line",
         _ => &json_error(line, error),
     };
@@ -269,7 +380,9 @@ mod tests {
                 },
             ]),
         };
-        let line = json().read(record_format::json(&consumed).as_bytes(), 1).unwrap();
+        let mut text = Vec::new();
+        record_format::json(&(&consumed).into(), &mut text).unwrap();
+        let line = json().read(&text, 1).unwrap();
         assert_eq!(line.origin, Origin::at("other", 3, 42));
         let expected = ProducerRecord {
             topic: "t".to_owned(),

@@ -1,11 +1,69 @@
 //! Where a group is to be moved, and in which partitions, as a command line says it.
 
+use clap::Args;
 use client::Client;
 use gracchus_terminal::failure::Usage;
 use gracchus_terminal::times::{self, Moment};
 use model::TopicPartition;
 use views::groups::reset::{Plan, Target};
 use views::partitions::{Scope, in_scope};
+
+/// `--to`, and the flags with which kafka-consumer-groups says the same.
+#[derive(Debug, Args)]
+#[group(required = true, multiple = false)]
+pub(crate) struct TargetArgs {
+    /// Target: earliest, latest, an offset, +N or -N to shift, or a time: -15m, 14:30, 2026-12-17T14:30,
+    /// @SECONDS
+    #[arg(long, value_name = "POSITION", allow_hyphen_values = true)]
+    to: Option<String>,
+    /// Same as --to earliest
+    #[arg(long)]
+    to_earliest: bool,
+    /// Same as --to latest
+    #[arg(long)]
+    to_latest: bool,
+    /// Same as --to OFFSET
+    #[arg(long, value_name = "OFFSET", value_parser = clap::value_parser!(i64).range(0..))]
+    to_offset: Option<i64>,
+    /// Same as --to +N or --to -N
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    shift_by: Option<i64>,
+    /// Reset to a time such as 2026-12-17T14:30:00.000; UTC unless it has a zone, as in Kafka
+    #[arg(long, value_name = "TIME", value_parser = datetime)]
+    to_datetime: Option<Moment>,
+    /// Reset to this long ago, such as 15m or PT15M
+    #[arg(long, value_name = "PERIOD", value_parser = ago)]
+    by_duration: Option<Moment>,
+}
+
+fn datetime(text: &str) -> Result<Moment, &'static str> {
+    times::parse_kafka_datetime(text).ok_or("expected a time such as 2026-12-17T14:30:00.000")
+}
+
+fn ago(text: &str) -> Result<Moment, &'static str> {
+    times::parse_kafka_duration(text)
+        .or_else(|| Moment::parse(&format!("-{text}")))
+        .ok_or("expected a period such as 15m or PT15M")
+}
+
+impl TargetArgs {
+    pub(crate) fn target(&self) -> Result<Target, String> {
+        let flags = [
+            self.to_earliest.then_some(Target::Earliest),
+            self.to_latest.then_some(Target::Latest),
+            self.to_offset.map(Target::Offset),
+            self.shift_by.map(Target::Shift),
+            self.to_datetime
+                .or(self.by_duration)
+                .map(|time| Target::Time(time.0.max(0))),
+        ];
+        flags
+            .into_iter()
+            .flatten()
+            .next()
+            .map_or_else(|| parse(self.to.as_deref().unwrap_or_default()), Ok)
+    }
+}
 
 /// Reads `earliest`, `latest`, an offset, `+N`, `-N`, or a time; a number behind `@` is one.
 pub(crate) fn parse(text: &str) -> Result<Target, String> {

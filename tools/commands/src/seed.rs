@@ -48,7 +48,12 @@ impl Seed {
             let topic = fields.get("topic").and_then(Value::as_str);
             let topic = topic.ok_or_else(|| wrong("missing field `topic`".to_owned()))?;
             if fields.contains_key("value") {
-                format_of(topic).read(line.as_bytes(), number).map_err(wrong)?;
+                let read = format_of(topic).read(line.as_bytes(), number).map_err(wrong)?;
+                if read.exported.iter().any(|it| it.schema_id.is_some()) {
+                    return Err(wrong(
+                        "a seed cannot encode with a schema; use `gracchus produce -i json`".to_owned(),
+                    ));
+                }
                 let records = seed.records.entry(topic.to_owned()).or_default();
                 records.push((number, line.to_owned()));
             } else {

@@ -18,8 +18,8 @@ use tracing_subscriber::{fmt, reload};
 
 use super::setup::SetupArgs;
 use super::web::{Beside, Ports};
-use crate::connect::key_value;
 use crate::node_config::{file_or_environment, node_of};
+use crate::units;
 
 #[derive(Debug, Args)]
 pub struct ServerArgs {
@@ -28,7 +28,7 @@ pub struct ServerArgs {
     /// the Apache, Confluent and Bitnami images
     file: Option<PathBuf>,
     /// Override a configuration key of the file; repeatable
-    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = key_value)]
+    #[arg(long = "override", value_name = "KEY=VALUE", value_parser = units::config)]
     overrides: Vec<(String, String)>,
     #[command(flatten)]
     setup: SetupArgs,

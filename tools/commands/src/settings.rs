@@ -103,7 +103,7 @@ pub struct ExplainArgs {
 
 /// Reads `key=value`, `key+=item` or `key-=item`.
 pub(super) fn change(text: &str) -> Result<(String, ConfigChange), String> {
-    let (key, value) = crate::connect::key_value(text)?;
+    let (key, value) = crate::units::config(text)?;
     let listed = |key: &str| key.trim_end().to_owned();
     Ok(if let Some(key) = key.strip_suffix('+') {
         (listed(key), ConfigChange::Append(value))

@@ -14,6 +14,7 @@ use serde_json::Value;
 use web::{Cluster, Credentials, Refusal, SignIn};
 
 use crate::connect::Connect;
+use crate::units;
 
 /// A table is printed when all its rows are there.
 const TABLE_ROWS: usize = 10_000;
@@ -24,7 +25,7 @@ pub struct SqlArgs {
     /// and `value_text`
     query: String,
     /// Memory limit for sorts, joins and aggregations, in MiB
-    #[arg(long, value_name = "MIB", default_value_t = 1024, value_parser = clap::value_parser!(u32).range(1..))]
+    #[arg(long, value_name = "MIB", default_value_t = 1024, value_parser = units::amount::<u32>(units::Unit::Mebibytes, 1))]
     memory: u32,
     /// Output format: a table of up to 10,000 rows, or all rows streamed as one JSON object per line
     #[arg(short, long, value_enum, default_value_t)]

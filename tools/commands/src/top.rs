@@ -14,6 +14,7 @@ use views::partitions::{offset, offsets};
 use views::topics::still_there;
 
 use crate::connect::Connect;
+use crate::units;
 
 /// Begins anew at the top left of a terminal, and takes away what stood there.
 const CLEAR: &str = "\x1b[H\x1b[2J";
@@ -23,7 +24,7 @@ const ROWS: usize = 20;
 #[derive(Debug, Args)]
 pub struct TopArgs {
     /// Refresh interval in seconds
-    #[arg(short, long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(short, long, value_name = "SECONDS", default_value_t = 2, value_parser = units::amount::<u64>(units::Unit::Seconds, 1))]
     interval: u64,
     /// Exit after this many refreshes
     #[arg(short = 'n', long = "iterations", alias = "looks", value_name = "N")]

@@ -14,7 +14,7 @@ use views::{Partition, Topic};
 use super::confirm;
 use super::settings::{change, refuse_unknown, topic_hint};
 pub use crate::connect::ClusterArgs;
-use crate::connect::key_value;
+use crate::units;
 
 #[derive(Debug, Subcommand)]
 pub enum TopicCommand {
@@ -45,8 +45,8 @@ pub struct CreateArgs {
     /// Replication factor [default: the broker's default.replication.factor]
     #[arg(short, long)]
     replication_factor: Option<i16>,
-    /// Topic configuration override; repeatable
-    #[arg(short, long, value_name = "KEY=VALUE", value_parser = key_value)]
+    /// Topic configuration override, such as retention.ms=7d; repeatable
+    #[arg(short, long, value_name = "KEY=VALUE", value_parser = units::config)]
     config: Vec<(String, String)>,
     /// Succeed if the topic already exists
     #[arg(long)]

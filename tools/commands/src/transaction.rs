@@ -10,6 +10,7 @@ use views::transactions::{self, searched, view};
 
 use crate::clock::now_ms;
 use crate::connect::ClusterArgs;
+use crate::units;
 
 #[derive(Debug, Subcommand)]
 pub enum TransactionCommand {
@@ -73,7 +74,7 @@ pub struct FindArgs {
     topic: Option<String>,
     /// Only transactions idle for more than this many minutes [default: the brokers'
     /// transaction.max.timeout.ms]
-    #[arg(long, value_name = "MINUTES")]
+    #[arg(long, value_name = "MINUTES", value_parser = units::amount::<u32>(units::Unit::Minutes, 0))]
     idle: Option<u32>,
     #[command(flatten)]
     cluster: ClusterArgs,

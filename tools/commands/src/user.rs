@@ -69,7 +69,7 @@ pub struct RemoveArgs {
     cluster: ClusterArgs,
 }
 
-fn mechanism(text: &str) -> Result<ScramMechanism, String> {
+pub fn mechanism(text: &str) -> Result<ScramMechanism, String> {
     ScramMechanism::from_name(&text.to_ascii_uppercase())
         .ok_or_else(|| "expected SCRAM-SHA-256 or SCRAM-SHA-512".to_owned())
 }
@@ -153,8 +153,7 @@ impl PasswordArgs {
             // 122 random bits, in letters that need no quoting anywhere.
             return Ok(Secret::new(broker::format::new_id()?.to_string()));
         };
-        let text = read(file).with_context(|| file.display().to_string())?;
-        Ok(password_in(&text)?)
+        read_password(file)
     }
 
     async fn set(
@@ -184,6 +183,12 @@ impl PasswordArgs {
             &json!({ "user": self.name, "password": made }),
         )
     }
+}
+
+/// The single line of a file, or of standard input for `-`.
+pub fn read_password(file: &Path) -> anyhow::Result<Secret> {
+    let text = read(file).with_context(|| file.display().to_string())?;
+    Ok(password_in(&text)?)
 }
 
 fn read(file: &Path) -> anyhow::Result<String> {

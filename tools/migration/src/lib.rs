@@ -24,6 +24,7 @@ use clap::{Args, Subcommand};
 use client::{ClientConfig, ClientError, SettingTarget as _};
 use gracchus_commands::connect::key_value;
 use gracchus_commands::topic::ClusterArgs;
+use gracchus_commands::units;
 use gracchus_terminal::exit::LEFT_TO_SEE_TO;
 use gracchus_terminal::failure::Exit;
 use gracchus_terminal::output;
@@ -92,7 +93,7 @@ pub struct MoveArgs {
     #[arg(value_parser = clap::value_parser!(u16).range(1..))]
     at_once: u16,
     /// Replication throttle per new broker, in bytes per second; 0 disables it
-    #[arg(long, value_name = "BYTES", default_value_t = 50 << 20, value_parser = clap::value_parser!(i64).range(0..))]
+    #[arg(long, value_name = "BYTES", default_value_t = 50 << 20, value_parser = units::amount::<i64>(units::Unit::Bytes, 0))]
     throttle: i64,
     /// Read and compare all replicas after reassigning them
     #[arg(long, requires = "step")]
@@ -101,7 +102,7 @@ pub struct MoveArgs {
     #[arg(long, value_name = "ID")]
     lost: Vec<i32>,
     /// Time to wait for nodes to be started or stopped, or for a stalled step
-    #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 600, value_parser = units::amount::<u32>(units::Unit::Seconds, 0))]
     wait: u32,
     /// Client configuration file for the controller listener of dedicated controllers [default: the
     /// configuration used for the brokers]

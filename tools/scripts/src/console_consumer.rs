@@ -244,10 +244,15 @@ async fn consume(
         (Some(topic), _, None) => consumer.subscribe(&[topic.to_owned()])?,
         (None, include, _) => consumer.subscribe_java_pattern(include.unwrap_or_default())?,
     }
-    let outcome = read(&mut consumer, limits, StopSignals::listen()?, |record, out| {
-        formatter.write(record, out);
-        true
-    })
+    let outcome = read(
+        &mut consumer,
+        limits,
+        StopSignals::listen()?,
+        async |record, out| {
+            formatter.write(record, out);
+            true
+        },
+    )
     .await;
     // Who reads the output may be gone; the group is left in order all the same.
     let closed = close(consumer, &outcome).await;

@@ -80,7 +80,7 @@ fn run(parsed: &Parsed) -> anyhow::Result<()> {
         idle: limit("timeout-ms")?.map(Duration::from_millis),
         ends: None,
     };
-    let write = |it: &ShareRecord, out: &mut Vec<u8>| {
+    let write = async |it: &ShareRecord, out: &mut Vec<u8>| {
         formatter.write_delivered(&it.record, Some(it.delivery_count), out);
     };
     with_runtime(async {

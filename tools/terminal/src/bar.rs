@@ -20,7 +20,7 @@ const WINDOW: Duration = Duration::from_secs(15);
 /// Work that tells its progress more often is not looked at each time.
 const SAMPLE_EVERY: Duration = Duration::from_millis(100);
 /// A smaller file is soon read.
-const LARGE_FILE: u64 = 32 << 20;
+const LARGE_FILE: u64 = 1 << 20;
 
 /// What is counted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -30,7 +30,7 @@ Exit codes:
   0    success, including a clean shutdown of a server or consumer on a signal
   1    failure: rejected, not found, unreachable or unreadable
   2    invalid flag, property or configuration; nothing was done
-  3    completed, but something needs attention (`storage recover`, `cluster health`, `can-restart`)
+  3    completed, but something needs attention (`doctor`, `cluster health`, `schema check` and others)
   130  interrupted by Ctrl-C (143 for SIGTERM)";
 
 /// A command that was called the wrong way, in a manner that the parser cannot see.

@@ -204,7 +204,7 @@ const LAYERS: &[(&str, &[&str])] = &[
     ("web", &["text", "model", "client", "security", "transport"]),
     ("registry", &["text", "model", "client", "schemas", "web"]),
     ("rest", &["text", "model", "client", "schemas", "web", "registry"]),
-    ("views", &["model", "security", "client"]),
+    ("views", &["model", "wire", "security", "client"]),
     (
         "console",
         &["text", "model", "client", "schemas", "web", "registry", "views"],
@@ -216,10 +216,18 @@ const LAYERS: &[(&str, &[&str])] = &[
         "commands",
         &[
             "bucket", "tiering", "platform", "terminal", "log-dump", "text", "broker", "client", "console",
-            "import", "mirror", "registry", "rest", "views", "web", "model", "balancer", "security", "wire",
-            "storage", "metadata",
+            "import", "mirror", "registry", "rest", "schemas", "views", "web", "model", "balancer",
+            "security", "wire", "storage", "metadata",
         ],
     ),
+    (
+        "apply",
+        &[
+            "terminal", "commands", "broker", "client", "model", "registry", "schemas", "security", "text",
+            "views",
+        ],
+    ),
+    ("doctor", &["terminal", "commands", "client", "model", "views"]),
     (
         "migration",
         &[
@@ -238,6 +246,8 @@ const LAYERS: &[(&str, &[&str])] = &[
         &[
             "terminal",
             "commands",
+            "apply",
+            "doctor",
             "migration",
             "scripts",
             "broker",

@@ -16,9 +16,29 @@ fn an_empty_result_names_its_cause() {
     .ok();
     with_file(&dev, "produce mixed FILE", "{\"a\":1,\"g\":[1]}\ntext\n").ok();
     for (filter, code, message, records) in [
-        ("json --where total>390", 2, "unknown operator `>`", 0),
-        ("json --where total!=1", 2, "unknown operator `!=`", 0),
-        ("json --where total==400", 2, "unknown operator `==`", 0),
+        ("json --where total>390", 0, "", 1),
+        ("json --where total!=1", 0, "", 2),
+        ("json --where value.total==400&&key=='b'", 0, "", 1),
+        ("json --where has(value.status) --where total=19.9", 0, "", 1),
+        (
+            "json --where value.status=='PAID'",
+            0,
+            "failed on 1 record: no such field `status`",
+            1,
+        ),
+        (
+            "json --where value.totl>1",
+            1,
+            "failed on 2 records: no such field `totl`",
+            0,
+        ),
+        ("json --where value.total>", 2, "line 1, column 13", 0),
+        (
+            "json --where value.status==PAID",
+            2,
+            "column 15: unknown variable `PAID`",
+            0,
+        ),
         ("json --where total=>390", 1, "never matches `>390`", 0),
         ("json --where total=400&&status=PAID", 1, "read as one value", 0),
         ("json --where status:PAID", 1, "accepts PATH, PATH=TEXT", 0),

@@ -8,6 +8,7 @@ mod all_or_nothing;
 mod balancing;
 mod book;
 mod cluster;
+mod daily;
 mod descriptors;
 mod direct_io;
 mod environment;

@@ -20,8 +20,8 @@ use serde_json::json;
 use tiering::check::Check;
 use tiering::{Bucket, TierError};
 
-use crate::connect::key_value;
 use crate::node_config;
+use crate::units;
 pub use cluster::RestoreClusterArgs;
 pub(crate) use cluster::run as restore_cluster;
 use remote_topic::RemoteTopic;
@@ -68,7 +68,7 @@ pub(crate) struct BucketArgs {
     bucket: Option<String>,
     /// A remote.log.storage.* key, with or without that prefix, such as endpoint=http://localhost:9000 or
     /// credentials=environment; repeatable
-    #[arg(long, value_name = "KEY=VALUE", value_parser = key_value)]
+    #[arg(long, value_name = "KEY=VALUE", value_parser = units::config)]
     bucket_config: Vec<(String, String)>,
 }
 
@@ -193,7 +193,7 @@ struct PlanArgs {
     #[arg(short, long, value_parser = clap::value_parser!(i16).range(1..))]
     replication_factor: Option<i16>,
     /// Configuration override for the restored tiered topics, such as retention.ms=-1; repeatable
-    #[arg(short, long, value_name = "KEY=VALUE", value_parser = key_value)]
+    #[arg(short, long, value_name = "KEY=VALUE", value_parser = units::config)]
     config: Vec<(String, String)>,
     /// Show the plan without changing anything
     #[arg(long)]

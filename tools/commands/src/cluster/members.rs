@@ -171,7 +171,7 @@ async fn connect(nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<Clien
     let connect = Connect {
         bootstrap_server: Some(servers.join(",")),
         command_config: std::env::var_os("GRACCHUS_COMMAND_CONFIG").map(Into::into),
-        settings: Vec::new(),
+        ..Connect::default()
     };
     connect.client().await
 }

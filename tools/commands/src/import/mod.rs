@@ -188,7 +188,7 @@ impl ZookeeperArgs {
         let mut connect = Connect {
             bootstrap_server: self.from.clone(),
             command_config: self.from_config.clone(),
-            settings: Vec::new(),
+            ..Connect::default()
         };
         let in_file = connect.in_file()?;
         let given = |key| {
@@ -221,7 +221,7 @@ impl ZookeeperArgs {
         let mut words = vec![("--from", servers(source)), ("-b", servers(target))];
         let files = [
             ("--from-config", &self.from_config),
-            ("--command-config", &self.target.command_config),
+            ("--command-config", &self.target.file().unwrap_or_default()),
         ];
         words.extend(
             files

@@ -10,6 +10,7 @@ use model::ErrorCode;
 use serde_json::json;
 
 use crate::connect::ClusterArgs;
+use crate::units;
 
 /// The pause between two looks at the quorum.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -22,7 +23,7 @@ pub struct AddArgs {
     #[arg(long)]
     replace: bool,
     /// How long to wait for the controller to start and catch up
-    #[arg(long, value_name = "SECONDS", default_value_t = 600)]
+    #[arg(long, value_name = "SECONDS", default_value_t = 600, value_parser = units::amount::<u64>(units::Unit::Seconds, 0))]
     wait: u64,
     #[command(flatten)]
     cluster: ClusterArgs,

@@ -158,7 +158,7 @@ async fn connect(server: &str, args: &SetupArgs) -> anyhow::Result<Client> {
     let connect = Connect {
         bootstrap_server: Some(server.to_owned()),
         command_config: args.command_config.clone(),
-        settings: Vec::new(),
+        ..Connect::default()
     };
     let began = Instant::now();
     loop {

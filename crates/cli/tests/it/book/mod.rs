@@ -34,6 +34,8 @@ followed! {
     connecting_can_be_followed: "docs/clients/connecting.md",
     balancing_can_be_followed: "docs/operations/balancing.md",
     configuring_can_be_followed: "docs/operations/configuring.md",
+    the_command_line_can_be_followed: "docs/operations/command-line.md",
+    declarative_can_be_followed: "docs/operations/declarative.md",
     disks_can_be_followed: "docs/operations/disks.md",
     environment_can_be_followed: "docs/operations/environment.md",
     growing_a_cluster_can_be_followed: "docs/operations/growing-a-cluster.md",

@@ -86,6 +86,7 @@ impl Terminal {
             .env_clear()
             .env("PATH", format!("{binaries}:{}", std::env::var("PATH").unwrap()))
             .env("TMPDIR", self.folder.path())
+            .env("XDG_CONFIG_HOME", self.folder.path().join(".config"))
             .env("GRACCHUS_BOOTSTRAP_SERVER", format!("localhost:{}", self.port))
             .stdin(Stdio::null())
             .stdout(output.try_clone().unwrap())

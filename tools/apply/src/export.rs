@@ -1,0 +1,255 @@
+//! `gracchus export`. It prints nothing unless it has read everything: with `--prune`, a partial file would delete the rest.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context as _, Result};
+use clap::{Args, ValueEnum as _};
+use client::{Client, ClientError, ConfigResource, ErrorCode};
+use gracchus_commands::connect::Connect;
+use gracchus_commands::schema::layout::indented;
+use gracchus_commands::schema::locate::RegistryArgs;
+use gracchus_commands::schema::source::name_of;
+use gracchus_terminal::output::{self, harmless};
+use schemas::{Compatibility, Registry, Version};
+use views::moves::{reassignments_if_told, serving};
+use views::{Acl, access};
+
+use crate::spec::{DEFAULT_ENTITY, Kind};
+use crate::state::{self, Overrides, is_operational, is_reserved, with_unit};
+use crate::yaml::{block, scalar};
+
+#[derive(Debug, Args)]
+pub struct ExportArgs {
+    /// Export only these comma-separated kinds [default: all]
+    #[arg(long, value_name = "KINDS", value_delimiter = ',')]
+    only: Vec<Kind>,
+    #[command(flatten)]
+    registry: RegistryArgs,
+    #[command(flatten)]
+    connect: Connect,
+}
+
+/// The lines of one item of a section.
+type Entry = Vec<String>;
+
+pub async fn export(args: ExportArgs) -> Result<()> {
+    let (client, mut sections) = (args.connect.client().await?, Vec::new());
+    for kind in Kind::value_variants()
+        .iter()
+        .filter(|it| args.only.is_empty() || args.only.contains(it))
+    {
+        let name = kind.name();
+        let entries = entries(&args, &client, *kind)
+            .await
+            .with_context(|| format!("cannot export {name} (--only chooses other kinds)"))?;
+        sections.extend(entries.map(|entries| match entries.is_empty() {
+            true => format!("{name}: []\n"),
+            false => format!(
+                    "{name}:\n{}",
+                    String::from_iter(
+                        entries
+                            .iter()
+                            .map(|lines| format!("  - {}\n", lines.join("\n    ")))
+                    )
+                ),
+        }));
+    }
+    output::text(&sections.join("\n"))
+}
+
+/// `None` if the cluster has no authorizer or no registry.
+async fn entries(args: &ExportArgs, client: &Client, kind: Kind) -> Result<Option<Vec<Entry>>> {
+    Ok(Some(match kind {
+        Kind::Configs => configs(client).await?,
+        Kind::Topics => topics(client).await?,
+        Kind::Schemas => match args.registry.locator(&args.connect)?.find(client).await? {
+            Some(registry) => schemas(&registry).await?,
+            None => {
+                eprintln!(
+                    "note: no schemas are exported, because the cluster serves no registry; --registry specifies one"
+                );
+                return Ok(None);
+            }
+        },
+        Kind::Users => users(client).await?,
+        Kind::Acls => match access::acls(client).await {
+            Err(error) if error.code() == Some(ErrorCode::SecurityDisabled) => return Ok(None),
+            described => acls(described?),
+        },
+        Kind::Quotas => quotas(client).await?,
+    }))
+}
+
+fn field(name: &str, value: impl ToString) -> String {
+    format!("{}: {}", scalar(name), scalar(&value.to_string()))
+}
+
+fn config(overrides: &Overrides) -> Entry {
+    let lines = overrides
+        .iter()
+        .filter(|(key, _)| !is_operational(key))
+        .map(|(key, value)| match value {
+            Some(value) => format!("  {}", field(key, with_unit(key, value))),
+            None => format!("  # {} is set, and sensitive", harmless(key)),
+        });
+    let mut lines = lines.peekable();
+    lines
+        .peek()
+        .map(|_| "config:".to_owned())
+        .into_iter()
+        .chain(lines)
+        .collect()
+}
+
+async fn configs(client: &Client) -> Result<Vec<Entry>> {
+    let mut resources = vec![(field("broker", "all"), ConfigResource::AllBrokers)];
+    resources.extend(
+        serving(client)
+            .await?
+            .into_iter()
+            .map(|id| (field("broker", id), ConfigResource::Broker(id))),
+    );
+    let listed = match client.list_config_resources().await {
+        Err(ClientError::UnsupportedApi { .. }) => Vec::new(),
+        listed => listed?,
+    };
+    resources.extend(BTreeMap::from_iter(listed.into_iter().filter_map(
+        |it| match &it {
+            ConfigResource::Group(name) => Some((field("group", name), it)),
+            ConfigResource::ClientMetrics(name) => Some((field("client_metrics", name), it)),
+            _ => None,
+        },
+    )));
+    let mut entries = Vec::new();
+    for (head, resource) in resources {
+        let lines = config(&state::overrides(client, &resource).await?);
+        entries.extend((!lines.is_empty()).then(|| [vec![head], lines].concat()));
+    }
+    Ok(entries)
+}
+
+async fn topics(client: &Client) -> Result<Vec<Entry>> {
+    let (metadata, moving) = (client.refresh_all().await?, reassignments_if_told(client).await);
+    let topics = || metadata.topics().filter(|it| !is_reserved(&it.name));
+    let mut overrides = state::topic_overrides(client, topics().map(|it| it.name.to_string())).await?;
+    let entries = topics().map(|topic| {
+        let factor = state::replication_factor(topic, &moving);
+        let head = vec![
+            field("name", &topic.name),
+            field("partitions", topic.partitions.len()),
+            field("replication_factor", factor),
+        ];
+        [head, config(&overrides.remove(&*topic.name).unwrap_or_default())].concat()
+    });
+    Ok(entries.collect())
+}
+
+async fn users(client: &Client) -> Result<Vec<Entry>> {
+    let credentials = access::users(client).await?;
+    let entries = credentials
+        .chunk_by(|one, other| one.user == other.user)
+        .map(|all| {
+            let mechanisms = std::collections::BTreeSet::from_iter(all.iter().map(|it| &it.mechanism));
+            vec![
+                field("name", &all[0].user),
+                format!("mechanisms: [{}]", output::joined(mechanisms, ", ")),
+            ]
+        });
+    Ok(entries.collect())
+}
+
+fn acls(all: Vec<Acl>) -> Vec<Entry> {
+    let mut operations = BTreeMap::<Entry, Vec<String>>::new();
+    for acl in all {
+        let mut lines = vec![
+            field("principal", acl.principal),
+            field("resource", acl.resource),
+            field("name", acl.name),
+        ];
+        let optional = [
+            ("pattern", acl.pattern, "literal"),
+            ("host", acl.host, "*"),
+            ("permission", acl.permission, "allow"),
+        ];
+        lines.extend(
+            optional
+                .iter()
+                .filter(|(_, value, default)| value != default)
+                .map(|(name, value, _)| field(name, value)),
+        );
+        operations.entry(lines).or_default().push(acl.operation);
+    }
+    operations.values_mut().for_each(|it| it.sort());
+    operations
+        .into_iter()
+        .map(|(lines, all)| [lines, vec![format!("operations: [{}]", all.join(", "))]].concat())
+        .collect()
+}
+
+async fn quotas(client: &Client) -> Result<Vec<Entry>> {
+    let entries = access::quotas(client).await?.into_iter().map(|quota| {
+        let entity =
+            quota.entity.iter().rev().map(|(kind, name)| {
+                field(&kind.replace('-', "_"), name.as_deref().unwrap_or(DEFAULT_ENTITY))
+            });
+        entity
+            .chain(
+                quota
+                    .values
+                    .iter()
+                    .map(|(key, value)| field(key, with_unit(key, &value.to_string()))),
+            )
+            .collect()
+    });
+    Ok(entries.collect())
+}
+
+/// Every version, after those that it follows or references.
+async fn schemas(registry: &Registry) -> Result<Vec<Entry>> {
+    let mut waiting = BTreeMap::new();
+    for subject in registry.subjects().await? {
+        let (mut level, mut previous) = (registry.compatibility_override(&subject).await?, None);
+        for number in registry.versions(&subject).await? {
+            let schema = registry.version(&subject, Version::Number(number)).await?.schema;
+            let key = (subject.clone(), number);
+            let needs = Vec::from_iter(
+                schema
+                    .references
+                    .iter()
+                    .map(|it| (it.subject.clone(), it.version))
+                    .chain(previous.replace(key.clone())),
+            );
+            waiting.insert(key, (needs, version(&subject, number, level.take(), &schema)));
+        }
+    }
+    let mut entries = Vec::new();
+    while let Some((_, first)) = waiting.pop_first() {
+        let mut path = vec![first];
+        while let Some((needs, _)) = path.last_mut() {
+            match needs.pop() {
+                Some(key) => path.extend(waiting.remove(&key)),
+                None => entries.extend(path.pop().map(|it| it.1)),
+            }
+        }
+    }
+    Ok(entries)
+}
+
+fn version(subject: &str, number: i32, level: Option<Compatibility>, schema: &schemas::Schema) -> Entry {
+    let mut lines = vec![
+        field("subject", subject),
+        field("version", number),
+        field("type", name_of(schema.schema_type).to_lowercase()),
+    ];
+    lines.extend(level.map(|it| field("compatibility", name_of(it))));
+    lines.extend((!schema.references.is_empty()).then(|| "references:".to_owned()));
+    for it in &schema.references {
+        lines.extend([
+            format!("  - {}", field("name", &it.name)),
+            format!("    {}", field("subject", &it.subject)),
+            format!("    {}", field("version", it.version)),
+        ]);
+    }
+    lines.push(format!("schema: {}", block(&indented(schema), "      ")));
+    lines
+}

@@ -1,0 +1,264 @@
+//! Plans schemas. Validity and compatibility are checked here, with the registry's own code, because a registry cannot check against
+//! versions, references or a level that the same plan is yet to add.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use anyhow::{Result, anyhow, ensure};
+use gracchus_commands::schema::layout;
+use gracchus_commands::schema::source::{self, incompatibilities, name_of};
+use registry::formats::Parsed;
+use schemas::dynamic::Resolved;
+use schemas::{Compatibility, Reference, Registry, Schema, Version};
+
+use super::Planner;
+use crate::spec::{Declared, Kind, SchemaVersion};
+use crate::step::{Action, Step, Verb};
+
+/// A subject as it will be after the steps so far.
+struct Subject {
+    /// The versions that the registry has.
+    registered: Vec<i32>,
+    added: Vec<Schema>,
+    level: Compatibility,
+}
+
+struct Subjects<'a> {
+    registry: &'a Registry,
+    by_name: BTreeMap<&'a str, Subject>,
+    /// By subject and the number in the files.
+    declared: BTreeMap<(String, i32), Known>,
+}
+
+enum Known {
+    /// Under this number.
+    Registered(i32),
+    New(Schema),
+}
+
+impl Planner<'_> {
+    pub(super) async fn subjects(&mut self, registry: &Registry) -> Result<()> {
+        let mut subjects = Subjects {
+            registry,
+            by_name: BTreeMap::new(),
+            declared: BTreeMap::new(),
+        };
+        let existing = BTreeSet::from_iter(registry.subjects().await?);
+        for declared @ Declared(version, at) in &self.spec.schemas {
+            let name = version.subject.as_str();
+            if !subjects.by_name.contains_key(name) {
+                let registered = if existing.contains(name) {
+                    registry.versions(name).await?
+                } else {
+                    Vec::new()
+                };
+                let level = registry.compatibility(Some(name)).await?;
+                subjects.by_name.insert(
+                    name,
+                    Subject {
+                        registered,
+                        added: Vec::new(),
+                        level,
+                    },
+                );
+            }
+            let is_last = self
+                .spec
+                .schemas
+                .iter()
+                .rfind(|it| it.0.subject == name && it.0.compatibility.is_some())
+                .is_some_and(|it| std::ptr::eq(it, declared));
+            match subjects.steps(declared, is_last).await {
+                Ok(steps) => self.plan.steps.extend(steps),
+                Err(error) => self.reject(at, format!("subject {name}: {error:#}")),
+            }
+        }
+        let referenced = BTreeSet::from_iter(
+            self.spec
+                .schemas
+                .iter()
+                .flat_map(|it| &it.0.schema.references)
+                .map(|it| &it.subject),
+        );
+        for name in existing
+            .iter()
+            .filter(|it| !subjects.by_name.contains_key(it.as_str()) && !referenced.contains(it))
+        {
+            if self.prunes(Kind::Schemas, &[name]) {
+                self.plan
+                    .steps
+                    .push(Step::new(Verb::Delete, name, Action::DeleteSubject, None));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Subjects<'_> {
+    /// A version's level is set before it is registered. Otherwise only a subject's last level counts.
+    async fn steps(
+        &mut self,
+        Declared(version, at): &Declared<SchemaVersion>,
+        has_last_level: bool,
+    ) -> Result<Vec<Step>> {
+        let (name, mut steps) = (version.subject.as_str(), Vec::new());
+        let parsed = Parsed::new(&self.resolve(&version.schema).await?)
+            .map_err(|error| anyhow!("invalid schema: {error}"));
+        let found = match self.lookup(version).await {
+            Err(error) => return Err(parsed.err().unwrap_or(error)),
+            Ok(found) => found,
+        };
+        let subject = self.subject(name);
+        if let Some(level) = version
+            .compatibility
+            .filter(|it| *it != subject.level && (has_last_level || found.is_none()))
+        {
+            let details = vec![format!(
+                "compatibility: {} -> {}",
+                name_of(subject.level),
+                name_of(level)
+            )];
+            steps.push(Step {
+                details,
+                ..Step::new(Verb::Update, name, Action::SetCompatibility(level), Some(at))
+            });
+            subject.level = level;
+        }
+        if let Some(number) = found {
+            self.declared.insert(
+                (name.to_owned(), version.version.unwrap_or(number)),
+                Known::Registered(number),
+            );
+            return Ok(steps);
+        }
+        let next = subject.registered.last().unwrap_or(&0) + 1 + i32::try_from(subject.added.len())?;
+        let (number, parsed) = (version.version.unwrap_or(next), parsed?);
+        let schema = Schema {
+            text: parsed.canonical(),
+            ..version.schema.clone()
+        };
+        let (verb, details) = match self.check(name, &parsed).await? {
+            Some(latest) => (
+                Verb::Update,
+                layout::diff(&latest, &schema)
+                    .lines()
+                    .map(str::to_owned)
+                    .collect(),
+            ),
+            None => (
+                Verb::Create,
+                vec![format!("type: {}", name_of(schema.schema_type))],
+            ),
+        };
+        let renumbered = version
+            .schema
+            .references
+            .iter()
+            .map(|it| self.registered(it))
+            .collect();
+        let action = Action::Register {
+            schema: version.schema.clone(),
+            number,
+            renumbered,
+        };
+        steps.push(Step {
+            details,
+            ..Step::new(verb, name, action, Some(at))
+        });
+        self.subject(name).added.push(schema.clone());
+        self.declared
+            .insert((name.to_owned(), number), Known::New(schema));
+        Ok(steps)
+    }
+
+    fn subject(&mut self, name: &str) -> &mut Subject {
+        self.by_name
+            .get_mut(name)
+            .expect("a subject is loaded before its versions")
+    }
+
+    /// The number that the registry has for a reference; `None` while that version is yet to be registered.
+    fn registered(&self, reference: &Reference) -> Option<i32> {
+        match self.declared.get(&(reference.subject.clone(), reference.version)) {
+            Some(Known::New(_)) => None,
+            Some(Known::Registered(number)) => Some(*number),
+            None => Some(reference.version),
+        }
+    }
+
+    async fn lookup(&self, version: &SchemaVersion) -> Result<Option<i32>> {
+        let references = version.schema.references.iter().map(|it| {
+            Some(Reference {
+                version: self.registered(it)?,
+                ..it.clone()
+            })
+        });
+        let Some(references) = references.collect() else {
+            return Ok(None);
+        };
+        let schema = Schema {
+            references,
+            ..version.schema.clone()
+        };
+        Ok(self
+            .registry
+            .lookup(&version.subject, &schema)
+            .await?
+            .map(|it| it.version))
+    }
+
+    async fn resolve(&self, schema: &Schema) -> Result<Resolved> {
+        let fetch = async |it: &Reference| match self.declared.get(&(it.subject.clone(), it.version)) {
+            Some(Known::New(schema)) => Ok(schema.clone()),
+            _ => {
+                source::referenced(
+                    self.registry,
+                    &Reference {
+                        version: self.registered(it).unwrap_or(it.version),
+                        ..it.clone()
+                    },
+                )
+                .await
+            }
+        };
+        source::resolve(schema, fetch).await
+    }
+
+    /// Fails unless the subject's level admits the schema. Returns the version before it.
+    async fn check(&self, name: &str, new: &Parsed) -> Result<Option<Schema>> {
+        let subject = &self.by_name[name];
+        let count = if name_of(subject.level).ends_with("TRANSITIVE") {
+            usize::MAX
+        } else {
+            1
+        };
+        let mut earlier = Vec::from_iter(subject.added.iter().rev().take(count).cloned());
+        for number in subject.registered.iter().rev().take(count - earlier.len()) {
+            earlier.push(
+                self.registry
+                    .version(name, Version::Number(*number))
+                    .await?
+                    .schema,
+            );
+        }
+        for schema in &earlier {
+            let Ok(old) = Parsed::stored(&self.resolve(schema).await?) else {
+                continue;
+            };
+            let messages = match subject.level {
+                Compatibility::None => Vec::new(),
+                Compatibility::Backward | Compatibility::BackwardTransitive => new.cannot_read(&old),
+                Compatibility::Forward | Compatibility::ForwardTransitive => old.cannot_read(new),
+                Compatibility::Full | Compatibility::FullTransitive => {
+                    [new.cannot_read(&old), old.cannot_read(new)].concat()
+                }
+            };
+            ensure!(
+                messages.is_empty(),
+                "the schema is not {} compatible: {}",
+                name_of(subject.level),
+                incompatibilities(&messages).join("; ")
+            );
+        }
+        Ok(earlier.into_iter().next())
+    }
+}
