@@ -34,7 +34,7 @@ fn batch_length(steps: &[Step]) -> usize {
             }
             Action::AddPartitions(topic) => topic.count.unsigned_abs() as usize,
             // A later version depends on the earlier ones.
-            Action::Register { .. } | Action::SetCompatibility(_) => RECORDS_MAX,
+            Action::Register { .. } | Action::SetCompatibility(..) => RECORDS_MAX,
             _ => 1,
         };
         records <= RECORDS_MAX && step.action.rank() == steps[0].action.rank()
@@ -161,7 +161,7 @@ impl Executor<'_> {
                 .delete_acls(&Vec::from_iter(all!(Action::DeleteAcl).iter().map(Filter::from)))
                 .await
                 .map(|_| succeeded())?,
-            Action::SetCompatibility(_) | Action::Register { .. } => {
+            Action::SetCompatibility(..) | Action::Register { .. } => {
                 vec![self.change_subject(&batch[0], numbers).await]
             }
             Action::DeleteSubject => self.delete_subjects(batch).await?,
@@ -194,8 +194,12 @@ impl Executor<'_> {
 
     async fn change_subject(&self, step: &Step, numbers: &mut Numbers) -> Result<()> {
         let (registry, subject) = (self.registry()?, &step.name);
-        if let Action::SetCompatibility(level) = &step.action {
-            registry.set_compatibility(Some(subject), *level).await?;
+        match &step.action {
+            Action::SetCompatibility(owner, Some(level)) => {
+                registry.set_compatibility(owner.as_deref(), *level).await?
+            }
+            Action::SetCompatibility(_, None) => registry.reset_compatibility(subject).await?,
+            _ => {}
         }
         if let Action::Register {
             schema,

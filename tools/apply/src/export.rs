@@ -14,7 +14,8 @@ use schemas::{Compatibility, Registry, Version};
 use views::moves::{reassignments_if_told, serving};
 use views::{Acl, access};
 
-use crate::spec::{DEFAULT_ENTITY, Kind};
+use crate::compatibility::admits;
+use crate::spec::{DEFAULT_ENTITY, DEFAULT_LEVEL, Kind};
 use crate::state::{self, Overrides, is_operational, is_reserved, with_unit};
 use crate::yaml::{block, scalar};
 
@@ -92,10 +93,13 @@ fn config(overrides: &Overrides) -> Entry {
             Some(value) => format!("  {}", field(key, with_unit(key, value))),
             None => format!("  # {} is set, and sensitive", harmless(key)),
         });
+    let has_values = overrides
+        .iter()
+        .any(|(key, value)| value.is_some() && !is_operational(key));
     let mut lines = lines.peekable();
     lines
         .peek()
-        .map(|_| "config:".to_owned())
+        .map(|_| if has_values { "config:" } else { "config: {}" }.to_owned())
         .into_iter()
         .chain(lines)
         .collect()
@@ -206,11 +210,22 @@ async fn quotas(client: &Client) -> Result<Vec<Entry>> {
 
 /// Every version, after those that it follows or references.
 async fn schemas(registry: &Registry) -> Result<Vec<Entry>> {
-    let mut waiting = BTreeMap::new();
+    let (global, mut waiting, mut levels) =
+        (registry.compatibility(None).await?, BTreeMap::new(), Vec::new());
+    levels.extend((global != Compatibility::Backward).then(|| vec![field("compatibility", name_of(global))]));
     for subject in registry.subjects().await? {
         let (mut level, mut previous) = (registry.compatibility_override(&subject).await?, None);
-        for number in registry.versions(&subject).await? {
-            let schema = registry.version(&subject, Version::Number(number)).await?.schema;
+        let (numbers, mut versions) = (registry.versions(&subject).await?, Vec::new());
+        for number in &numbers {
+            versions.push(registry.version(&subject, Version::Number(*number)).await?.schema);
+        }
+        if versions.len() > 1 && !admits(registry, level.unwrap_or(global), &versions).await? {
+            let last = level
+                .replace(Compatibility::None)
+                .map_or(DEFAULT_LEVEL.to_owned(), name_of);
+            levels.push(vec![field("subject", &subject), field("compatibility", last)]);
+        }
+        for (number, schema) in numbers.into_iter().zip(versions) {
             let key = (subject.clone(), number);
             let needs = Vec::from_iter(
                 schema
@@ -232,7 +247,7 @@ async fn schemas(registry: &Registry) -> Result<Vec<Entry>> {
             }
         }
     }
-    Ok(entries)
+    Ok([entries, levels].concat())
 }
 
 fn version(subject: &str, number: i32, level: Option<Compatibility>, schema: &schemas::Schema) -> Entry {

@@ -13,8 +13,8 @@ use gracchus_terminal::failure::Usage;
 use schemas::Reference;
 
 use crate::spec::{
-    self, AclFields, DEFAULT_ENTITY, Declared, Kind, PasswordSource, SchemaVersion, Spec, User, declare,
-    name, positive,
+    self, AclFields, DEFAULT_ENTITY, DEFAULT_LEVEL, Declared, Kind, PasswordSource, SchemaVersion, Spec,
+    User, declare, name, positive,
 };
 use crate::strimzi;
 use crate::yaml::{self, Node};
@@ -25,6 +25,7 @@ const DIRECTORY_DEPTH_MAX: usize = 16;
 pub(crate) fn read(paths: &[PathBuf]) -> Result<Spec> {
     let mut spec = Spec::default();
     paths.iter().try_for_each(|path| read_path(&mut spec, path, 0))?;
+    strimzi::use_own_secrets(&mut spec);
     ensure!(
         !spec.kinds.is_empty(),
         Usage("the files declare nothing; `gracchus export` shows the format".to_owned())
@@ -222,7 +223,8 @@ fn quota(spec: &mut Spec, entry: &Node) -> Result<()> {
         let name = match &**key {
             "user" | "client_id" | "ip" if node.text()? == DEFAULT_ENTITY => None,
             "ip" => Some(node.parse(|it| it.parse::<IpAddr>().map(|_| it.to_owned()))?),
-            "user" | "client_id" => Some(node.parse(name)?),
+            "user" => Some(node.parse(user_name)?),
+            "client_id" => Some(node.parse(name)?),
             _ => {
                 values.insert(key.to_string(), spec::quota(key, node)?);
                 continue;
@@ -237,7 +239,38 @@ fn quota(spec: &mut Spec, entry: &Node) -> Result<()> {
     declare(&mut spec.quotas, entity, values, &entry.at, "this quota")
 }
 
+/// An entry of `schemas` that has only a compatibility level.
+fn level(spec: &mut Spec, entry: &Node, level: &Node) -> Result<()> {
+    let Some(subject) = entry.optional("subject", name)? else {
+        let earlier = spec
+            .global_level
+            .replace(Declared(level.parse(source::compatibility)?, entry.at.clone()));
+        ensure!(
+            earlier.is_none(),
+            entry
+                .at
+                .error("the global compatibility level is already declared")
+        );
+        return Ok(());
+    };
+    let own =
+        (!level.text()?.eq_ignore_ascii_case(DEFAULT_LEVEL)).then(|| level.parse(source::compatibility));
+    declare(
+        &mut spec.levels,
+        subject,
+        own.transpose()?,
+        &entry.at,
+        "this compatibility level",
+    )
+}
+
 fn schema(spec: &mut Spec, entry: &Node) -> Result<()> {
+    if let (Some(node), Ok(())) = (
+        entry.get("compatibility"),
+        entry.allow(&["subject", "compatibility"]),
+    ) {
+        return level(spec, entry, node);
+    }
     entry.allow(&[
         "subject",
         "version",

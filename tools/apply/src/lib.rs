@@ -1,6 +1,7 @@
 //! `gracchus apply` and `gracchus export`. Files become a `spec`, its difference from the cluster's `state` a `plan` of `step`s, and
 //! `execute` sends those. The cluster is the only state: nothing is remembered between runs.
 
+mod compatibility;
 mod execute;
 mod export;
 mod files;
@@ -68,7 +69,11 @@ pub async fn apply(args: ApplyArgs) -> Result<()> {
         },
     ) = (args.read()?, &args.cluster);
     let client = connect.client().await?;
-    let registry = match spec.schemas.is_empty() && !args.options.prune.contains(&Kind::Schemas) {
+    let registry = match spec.schemas.is_empty()
+        && spec.levels.is_empty()
+        && spec.global_level.is_none()
+        && !args.options.prune.contains(&Kind::Schemas)
+    {
         true => None,
         false => Some(args.registry.locator(connect)?.require(&client).await?),
     };

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use anyhow::{Result, bail, ensure};
 use clap::ValueEnum;
 use client::{ConfigResource, QuotaEntity};
-use model::acl::{Operation, PatternType, Permission, ResourceType, Rule};
+use model::acl::{Host, Operation, PatternType, Permission, ResourceType, Rule};
 use model::quantity::config_value;
 use schemas::{Compatibility, Schema};
 use security::Secret;
@@ -18,6 +18,8 @@ use crate::yaml::{Location, Node};
 
 /// The name of a default quota's entity, as Kafka's tools print it.
 pub(crate) const DEFAULT_ENTITY: &str = "<default>";
+/// The level of a subject that has none of its own.
+pub(crate) const DEFAULT_LEVEL: &str = "DEFAULT";
 const CLUSTER: &str = "kafka-cluster";
 
 /// A section of a file.
@@ -49,6 +51,13 @@ pub(crate) struct Spec {
     pub(crate) quotas: BTreeMap<QuotaEntity, Declared<BTreeMap<String, f64>>>,
     /// In the order in which they are registered.
     pub(crate) schemas: Vec<Declared<SchemaVersion>>,
+    /// The level that a subject has after its versions are registered; `None` is the registry's.
+    pub(crate) levels: BTreeMap<String, Declared<Option<Compatibility>>>,
+    pub(crate) global_level: Option<Declared<Compatibility>>,
+    /// The value of the label `strimzi.io/cluster`.
+    pub(crate) strimzi_cluster: Option<Declared<String>>,
+    /// Users that Strimzi is told to leave alone, with their ACLs and quotas.
+    pub(crate) paused_users: BTreeSet<String>,
     /// Kubernetes secrets, by name and key.
     pub(crate) secrets: BTreeMap<(String, String), Declared<Secret>>,
     /// Topics that Strimzi is told to leave alone.
@@ -119,11 +128,11 @@ pub(crate) fn name(text: &str) -> Result<String, &'static str> {
         .ok_or("expected a name of 1 to 32000 bytes")
 }
 
-/// The field `config` of a node.
+/// The field `config` of a node. It may not be left empty: a truncated file must not prune the overrides.
 pub(crate) fn config(owner: &Node) -> Result<Config> {
     let mut config = Config::new();
     for (key, node) in owner
-        .get("config")
+        .field("config")
         .map(Node::entries)
         .transpose()?
         .unwrap_or_default()
@@ -178,6 +187,13 @@ pub(crate) struct AclFields<'a> {
     pub(crate) pattern: Option<&'a Node>,
 }
 
+/// Brokers store any host, but a name would match no client.
+fn host(text: &str) -> Result<String, &'static str> {
+    (Host::of(text) != Host::Nowhere)
+        .then(|| text.to_owned())
+        .ok_or("expected an IP address, a network such as 10.0.0.0/8, or \"*\"")
+}
+
 fn one_of(names: impl Iterator<Item = &'static str>) -> String {
     format!("expected {}", Vec::from_iter(names.map(word)).join(", "))
 }
@@ -225,7 +241,7 @@ impl Spec {
                 .pattern
                 .map_or(Ok(PatternType::Literal), |it| it.parse(pattern))?,
             principal: principal.into(),
-            host: entry.optional("host", name)?.as_deref().unwrap_or("*").into(),
+            host: entry.optional("host", host)?.as_deref().unwrap_or("*").into(),
             operation: Operation::All,
             permission: fields
                 .permission

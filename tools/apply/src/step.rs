@@ -26,7 +26,8 @@ pub(crate) enum Action {
     AlterConfig(ConfigResource, Vec<(String, ConfigChange)>),
     /// By id, in case the topic is re-created while the plan is on the screen.
     DeleteTopic(Uuid),
-    SetCompatibility(Compatibility),
+    /// Of a subject, or of the registry. Without a level, a subject follows the registry.
+    SetCompatibility(Option<String>, Option<Compatibility>),
     Register {
         schema: Schema,
         /// Its version in the files.
@@ -52,7 +53,7 @@ impl Action {
             Action::AlterConfig(..) => 0,
             Action::CreateTopic(_) => 1,
             Action::AddPartitions(_) => 2,
-            Action::SetCompatibility(_) | Action::Register { .. } => 4,
+            Action::SetCompatibility(..) | Action::Register { .. } => 4,
             Action::AlterQuota(..) => 5,
             Action::AlterUser { changes, .. }
                 if matches!(changes.first(), Some((_, CredentialChange::Delete))) =>
@@ -74,7 +75,7 @@ impl Action {
             | Action::DeleteTopic(_)
             | Action::AlterConfig(ConfigResource::Topic(_), _) => "topic",
             Action::AlterConfig(..) => "config",
-            Action::SetCompatibility(_) | Action::Register { .. } | Action::DeleteSubject => "schema",
+            Action::SetCompatibility(..) | Action::Register { .. } | Action::DeleteSubject => "schema",
             Action::AlterUser { .. } => "user",
             Action::CreateAcl(_) | Action::DeleteAcl(_) => "acl",
             Action::AlterQuota(..) => "quota",

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use gracchus_terminal::output::harmless;
 use security::Secret;
 use security::credential::ScramMechanism;
 
-use crate::spec::{self, AclFields, Kind, PasswordSource, Spec, User, declare, name};
+use crate::spec::{self, AclFields, Declared, Kind, PasswordSource, Spec, User, declare, name};
 use crate::yaml::Node;
 
 const RESOURCE_FIELDS: [&str; 5] = ["apiVersion", "kind", "metadata", "spec", "status"];
@@ -24,7 +24,8 @@ const QUOTAS: [(&str, &str); 4] = [
 pub(crate) fn read(spec: &mut Spec, document: &Node) -> Result<()> {
     match document.require("kind")?.text()? {
         "List" | "KafkaTopicList" | "KafkaUserList" => document
-            .list("items")
+            .require("items")?
+            .items()
             .iter()
             .try_for_each(|it| read_resource(spec, it)),
         _ => read_resource(spec, document),
@@ -58,6 +59,35 @@ fn read_resource(spec: &mut Spec, resource: &Node) -> Result<()> {
     }
 }
 
+/// Also fails if the resources are for several clusters, as those of a whole namespace can be.
+fn is_managed(spec: &mut Spec, metadata: &Node) -> Result<bool> {
+    if let Some(label) = metadata.get("labels").and_then(|it| it.get("strimzi.io/cluster")) {
+        let own = label.text()?;
+        let Declared(first, at) = spec
+            .strimzi_cluster
+            .get_or_insert_with(|| Declared(own.to_owned(), label.at.clone()));
+        ensure!(
+            first == own,
+            label.at.error(format!(
+                "this resource is for cluster {own}, but that at {at} is for {first}"
+            ))
+        );
+    }
+    let annotation = |key| metadata.get("annotations")?.get(key)?.text().ok();
+    Ok(annotation("strimzi.io/managed") != Some("false")
+        && annotation("strimzi.io/pause-reconciliation") != Some("true"))
+}
+
+/// Strimzi keeps a password that it has generated in a Secret with the user's name.
+pub(crate) fn use_own_secrets(spec: &mut Spec) {
+    for (name, Declared(user, _)) in &mut spec.users {
+        let reference = (name.clone(), "password".to_owned());
+        if spec.secrets.contains_key(&reference) {
+            user.password.get_or_insert(PasswordSource::Secret(reference));
+        }
+    }
+}
+
 fn topic(spec: &mut Spec, resource: &Node) -> Result<()> {
     resource.allow(&RESOURCE_FIELDS)?;
     spec.kinds.insert(Kind::Topics);
@@ -68,10 +98,7 @@ fn topic(spec: &mut Spec, resource: &Node) -> Result<()> {
     let name = fields
         .and_then(|it| it.get("topicName"))
         .map_or_else(|| metadata.require("name"), Ok)?;
-    let annotation = |key| metadata.get("annotations")?.get(key)?.text().ok();
-    if annotation("strimzi.io/managed") == Some("false")
-        || annotation("strimzi.io/pause-reconciliation") == Some("true")
-    {
+    if !is_managed(spec, metadata)? {
         spec.unmanaged.insert(name.text()?.to_owned());
         return Ok(());
     }
@@ -86,6 +113,10 @@ fn user(spec: &mut Spec, resource: &Node) -> Result<()> {
         resource.require("spec")?,
     );
     fields.allow(&["authentication", "authorization", "quotas", "template"])?;
+    if !is_managed(spec, resource.require("metadata")?)? {
+        spec.paused_users.extend([format!("CN={user}"), user]);
+        return Ok(());
+    }
     if let Some(authentication) = fields.get("authentication") {
         let kind = authentication.require("type")?;
         match kind.text()? {

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use client::{CredentialChange, CredentialDescription, ErrorCode};
 use gracchus_commands::user::{ITERATIONS, read_password};
 use gracchus_terminal::output::joined;
-use model::acl::{Filter, PatternType, Rule};
+use model::acl::{Filter, Operation, PatternType, Permission, ResourceType, Rule};
 use security::Secret;
 use security::credential::ScramMechanism;
 use views::{Acl, Quota};
@@ -18,7 +18,12 @@ use crate::state::with_unit;
 use crate::step::{Action, Step, Verb};
 
 impl Planner<'_> {
-    pub(super) async fn users(&mut self, own_user: Option<&str>) -> Result<()> {
+    /// Whether a user and its ACLs are never pruned.
+    fn spares(&self, user: &str) -> bool {
+        self.own_user == Some(user) || self.spec.paused_users.contains(user)
+    }
+
+    pub(super) async fn users(&mut self) -> Result<()> {
         let mut existing = BTreeMap::new();
         for (name, outcome) in self.client.describe_credentials(&[]).await? {
             existing.insert(name, outcome?);
@@ -30,7 +35,7 @@ impl Planner<'_> {
             }
         }
         for (name, credentials) in existing {
-            if own_user != Some(&name) && self.prunes(Kind::Users, &[&name]) {
+            if !self.spares(&name) && self.prunes(Kind::Users, &[&name]) {
                 let changes = credentials
                     .iter()
                     .map(|it| (it.mechanism, CredentialChange::Delete))
@@ -140,29 +145,43 @@ impl Planner<'_> {
             }
             described => BTreeSet::from_iter(described?),
         };
-        for (rule, at) in self.spec.acls.iter().filter(|(rule, _)| !existing.remove(rule)) {
-            self.plan.steps.push(Step::new(
+        let mut is_open = !existing
+            .iter()
+            .any(|it| it.resource_type == ResourceType::Cluster);
+        // The client may need one of these to make the other changes, so they are created first and deleted last.
+        let mut new = Vec::from_iter(self.spec.acls.iter().filter(|(rule, _)| !existing.remove(rule)));
+        new.sort_by_key(|(rule, _)| {
+            (
+                !grants_administration(rule),
+                rule.resource_type == ResourceType::Cluster,
+            )
+        });
+        for (rule, at) in new {
+            let mut step = Step::new(
                 Verb::Create,
                 &describe(rule),
                 Action::CreateAcl(rule.clone()),
                 Some(at),
-            ));
+            );
+            if rule.resource_type == ResourceType::Cluster && std::mem::take(&mut is_open) {
+                step.details.push(
+                    "first ACL on the cluster: allow.everyone.if.no.acl.found will no longer apply to it"
+                        .to_owned(),
+                );
+            }
+            self.plan.steps.push(step);
         }
-        for rule in existing {
-            if self.prunes(
-                Kind::Acls,
-                &[
-                    &rule.principal,
-                    rule.principal.trim_start_matches("User:"),
-                    &rule.resource_name,
-                ],
-            ) {
-                self.plan.steps.push(Step::new(
-                    Verb::Delete,
-                    &describe(&rule),
-                    Action::DeleteAcl(rule),
-                    None,
-                ));
+        let mut undeclared = Vec::from_iter(existing);
+        undeclared.sort_by_key(grants_administration);
+        for rule in undeclared {
+            let user = rule.principal.trim_start_matches("User:");
+            if !self.spares(user) && self.prunes(Kind::Acls, &[&rule.principal, user, &rule.resource_name]) {
+                let warning = grants_administration(&rule)
+                    .then(|| format!("{} may be unable to manage ACLs afterwards", rule.principal));
+                self.plan.steps.push(Step {
+                    details: Vec::from_iter(warning),
+                    ..Step::new(Verb::Delete, &describe(&rule), Action::DeleteAcl(rule), None)
+                });
             }
         }
         Ok(())
@@ -181,6 +200,7 @@ impl Planner<'_> {
                 .into_iter()
                 .map(|it| (it.entity, it.values)),
         );
+        all.retain(|entity, _| !matches!(entity.get("user"), Some(Some(user)) if self.spec.paused_users.contains(user)));
         for (entity, now) in all {
             let (declared, names) = (
                 self.spec.quotas.get(&entity),
@@ -233,6 +253,17 @@ impl Planner<'_> {
         }
         Ok(())
     }
+}
+
+fn grants_administration(rule: &Rule) -> bool {
+    matches!(
+        (rule.permission, rule.resource_type, rule.operation),
+        (
+            Permission::Allow,
+            ResourceType::Cluster,
+            Operation::Alter | Operation::All
+        )
+    )
 }
 
 fn describe(rule: &Rule) -> String {

@@ -59,13 +59,17 @@ impl Planner<'_> {
                 changes.push((key.clone(), ConfigChange::Set(value.clone())));
             }
         }
+        let bare_name = match resource {
+            ConfigResource::Group(name) | ConfigResource::ClientMetrics(name) => name,
+            _ => name,
+        };
         // An export cannot carry sensitive values, and the controller itself sets the cluster's min.insync.replicas (KIP-966).
         let is_required = |key: &str| *resource == ConfigResource::AllBrokers && key == "min.insync.replicas";
         for (key, _) in now
             .iter()
             .filter(|(key, value)| value.is_some() && !wanted.contains_key(*key))
         {
-            if !is_operational(key) && !is_required(key) && self.prunes(Kind::Configs, &[name]) {
+            if !is_operational(key) && !is_required(key) && self.prunes(Kind::Configs, &[name, bare_name]) {
                 details.push(format!(
                     "{key}: {} -> (default){}",
                     before(key),

@@ -45,6 +45,7 @@ struct Planner<'a> {
     client: &'a Client,
     spec: &'a Spec,
     options: &'a Options,
+    own_user: Option<&'a str>,
     plan: Plan,
 }
 
@@ -53,14 +54,16 @@ impl Planner<'_> {
         self.plan.errors.push(harmless(&format!("{at}: {cause:#}")));
     }
 
-    /// Whether to delete something that the files do not declare.
-    fn prunes(&mut self, kind: Kind, names: &[&str]) -> bool {
-        if self
-            .options
+    fn keeps(&self, names: &[&str]) -> bool {
+        self.options
             .keep
             .iter()
             .any(|pattern| names.iter().any(|name| pattern.is_match(name)))
-        {
+    }
+
+    /// Whether to delete something that the files do not declare.
+    fn prunes(&mut self, kind: Kind, names: &[&str]) -> bool {
+        if self.keeps(names) {
             return false;
         }
         let prunes = self.options.prune.contains(&kind);
@@ -81,6 +84,7 @@ pub(crate) async fn plan(
         client,
         spec,
         options,
+        own_user,
         plan: Plan::default(),
     };
     for kind in &spec.kinds {
@@ -89,7 +93,7 @@ pub(crate) async fn plan(
             (Kind::Topics, _) => planner.topics().await?,
             (Kind::Schemas, Some(registry)) => planner.subjects(registry).await?,
             (Kind::Schemas, None) => {}
-            (Kind::Users, _) => planner.users(own_user).await?,
+            (Kind::Users, _) => planner.users().await?,
             (Kind::Acls, _) => planner.acls().await?,
             (Kind::Quotas, _) => planner.quotas().await?,
         }

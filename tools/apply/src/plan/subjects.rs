@@ -11,15 +11,19 @@ use schemas::dynamic::Resolved;
 use schemas::{Compatibility, Reference, Registry, Schema, Version};
 
 use super::Planner;
-use crate::spec::{Declared, Kind, SchemaVersion};
+use crate::compatibility;
+use crate::spec::{DEFAULT_LEVEL, Declared, Kind, SchemaVersion};
 use crate::step::{Action, Step, Verb};
+use crate::yaml::Location;
 
 /// A subject as it will be after the steps so far.
 struct Subject {
     /// The versions that the registry has.
     registered: Vec<i32>,
     added: Vec<Schema>,
+    /// The level that applies, and whether that is set on the subject itself.
     level: Compatibility,
+    has_own_level: bool,
 }
 
 struct Subjects<'a> {
@@ -43,34 +47,51 @@ impl Planner<'_> {
             declared: BTreeMap::new(),
         };
         let existing = BTreeSet::from_iter(registry.subjects().await?);
+        let global = self.global_level(registry).await?;
+        for name in BTreeSet::from_iter(
+            self.spec
+                .schemas
+                .iter()
+                .map(|it| &it.0.subject)
+                .chain(self.spec.levels.keys()),
+        ) {
+            let registered = if existing.contains(name) {
+                registry.versions(name).await?
+            } else {
+                Vec::new()
+            };
+            let own = registry.compatibility_override(name).await?;
+            let level = match own.or(global) {
+                Some(level) => level,
+                None => registry.compatibility(Some(name)).await?,
+            };
+            subjects.by_name.insert(
+                name,
+                Subject {
+                    registered,
+                    added: Vec::new(),
+                    level,
+                    has_own_level: own.is_some(),
+                },
+            );
+        }
         for declared @ Declared(version, at) in &self.spec.schemas {
             let name = version.subject.as_str();
-            if !subjects.by_name.contains_key(name) {
-                let registered = if existing.contains(name) {
-                    registry.versions(name).await?
-                } else {
-                    Vec::new()
-                };
-                let level = registry.compatibility(Some(name)).await?;
-                subjects.by_name.insert(
-                    name,
-                    Subject {
-                        registered,
-                        added: Vec::new(),
-                        level,
-                    },
-                );
-            }
             let is_last = self
                 .spec
                 .schemas
                 .iter()
                 .rfind(|it| it.0.subject == name && it.0.compatibility.is_some())
-                .is_some_and(|it| std::ptr::eq(it, declared));
+                .is_some_and(|it| std::ptr::eq(it, declared) && !self.spec.levels.contains_key(name));
             match subjects.steps(declared, is_last).await {
                 Ok(steps) => self.plan.steps.extend(steps),
                 Err(error) => self.reject(at, format!("subject {name}: {error:#}")),
             }
+        }
+        for (name, Declared(level, at)) in &self.spec.levels {
+            self.plan
+                .steps
+                .extend(subjects.subject(name).set_level(name, *level, at));
         }
         let referenced = BTreeSet::from_iter(
             self.spec
@@ -79,17 +100,74 @@ impl Planner<'_> {
                 .flat_map(|it| &it.0.schema.references)
                 .map(|it| &it.subject),
         );
-        for name in existing
-            .iter()
-            .filter(|it| !subjects.by_name.contains_key(it.as_str()) && !referenced.contains(it))
+        let (kept, undeclared) = existing.into_iter().partition(|it| {
+            subjects.by_name.contains_key(it.as_str()) || referenced.contains(it) || self.keeps(&[it])
+        });
+        self.prune_subjects(registry, kept, undeclared).await
+    }
+
+    async fn global_level(&mut self, registry: &Registry) -> Result<Option<Compatibility>> {
+        let Some(Declared(level, at)) = &self.spec.global_level else {
+            return Ok(None);
+        };
+        let now = registry.compatibility(None).await?;
+        self.plan.steps.extend((now != *level).then(|| Step {
+            details: vec![format!("compatibility: {} -> {}", name_of(now), name_of(*level))],
+            ..Step::new(
+                Verb::Update,
+                "registry",
+                Action::SetCompatibility(None, Some(*level)),
+                Some(at),
+            )
+        }));
+        Ok(Some(*level))
+    }
+
+    /// The registry would refuse to delete what any version of a kept subject references.
+    async fn prune_subjects(
+        &mut self,
+        registry: &Registry,
+        mut kept: BTreeSet<String>,
+        mut undeclared: BTreeSet<String>,
+    ) -> Result<()> {
+        while self.options.prune.contains(&Kind::Schemas)
+            && !undeclared.is_empty()
+            && let Some(name) = kept.pop_first()
         {
-            if self.prunes(Kind::Schemas, &[name]) {
+            for number in registry.versions(&name).await? {
+                let references = registry
+                    .version(&name, Version::Number(number))
+                    .await?
+                    .schema
+                    .references;
+                kept.extend(references.iter().filter_map(|it| undeclared.take(&it.subject)));
+            }
+        }
+        for name in undeclared {
+            if self.prunes(Kind::Schemas, &[&name]) {
                 self.plan
                     .steps
-                    .push(Step::new(Verb::Delete, name, Action::DeleteSubject, None));
+                    .push(Step::new(Verb::Delete, &name, Action::DeleteSubject, None));
             }
         }
         Ok(())
+    }
+}
+
+impl Subject {
+    fn set_level(&mut self, name: &str, own: Option<Compatibility>, at: &Location) -> Option<Step> {
+        let before = self.has_own_level.then_some(self.level);
+        (self.level, self.has_own_level) = (own.unwrap_or(self.level), own.is_some());
+        let [old, new] = [before, own].map(|it| it.map_or(DEFAULT_LEVEL.to_owned(), name_of));
+        (before != own).then(|| Step {
+            details: vec![format!("compatibility: {old} -> {new}")],
+            ..Step::new(
+                Verb::Update,
+                name,
+                Action::SetCompatibility(Some(name.to_owned()), own),
+                Some(at),
+            )
+        })
     }
 }
 
@@ -108,20 +186,8 @@ impl Subjects<'_> {
             Ok(found) => found,
         };
         let subject = self.subject(name);
-        if let Some(level) = version
-            .compatibility
-            .filter(|it| *it != subject.level && (has_last_level || found.is_none()))
-        {
-            let details = vec![format!(
-                "compatibility: {} -> {}",
-                name_of(subject.level),
-                name_of(level)
-            )];
-            steps.push(Step {
-                details,
-                ..Step::new(Verb::Update, name, Action::SetCompatibility(level), Some(at))
-            });
-            subject.level = level;
+        if version.compatibility.is_some() && (has_last_level || found.is_none()) {
+            steps.extend(subject.set_level(name, version.compatibility, at));
         }
         if let Some(number) = found {
             self.declared.insert(
@@ -226,11 +292,7 @@ impl Subjects<'_> {
     /// Fails unless the subject's level admits the schema. Returns the version before it.
     async fn check(&self, name: &str, new: &Parsed) -> Result<Option<Schema>> {
         let subject = &self.by_name[name];
-        let count = if name_of(subject.level).ends_with("TRANSITIVE") {
-            usize::MAX
-        } else {
-            1
-        };
+        let count = compatibility::depth(subject.level);
         let mut earlier = Vec::from_iter(subject.added.iter().rev().take(count).cloned());
         for number in subject.registered.iter().rev().take(count - earlier.len()) {
             earlier.push(
@@ -244,14 +306,7 @@ impl Subjects<'_> {
             let Ok(old) = Parsed::stored(&self.resolve(schema).await?) else {
                 continue;
             };
-            let messages = match subject.level {
-                Compatibility::None => Vec::new(),
-                Compatibility::Backward | Compatibility::BackwardTransitive => new.cannot_read(&old),
-                Compatibility::Forward | Compatibility::ForwardTransitive => old.cannot_read(new),
-                Compatibility::Full | Compatibility::FullTransitive => {
-                    [new.cannot_read(&old), old.cannot_read(new)].concat()
-                }
-            };
+            let messages = compatibility::conflicts(subject.level, new, &old);
             ensure!(
                 messages.is_empty(),
                 "the schema is not {} compatible: {}",

@@ -85,6 +85,27 @@ pub(super) fn scenario(shell: &Shell) {
 fn mistakes(shell: &Shell) {
     for (rest, code, words) in [
         (
+            "- name: shop.orders\n  config:",
+            2,
+            "bad.yaml:4: expected `key: value`",
+        ),
+        ("---\nkind: List", 2, "missing field `items`"),
+        (
+            "acls: [{principal: a, resource: cluster, operation: all, host: db1}]",
+            2,
+            "expected an IP address",
+        ),
+        (
+            "quotas: [{user: 'User:a', producer_byte_rate: 1}]",
+            2,
+            "without `User:`",
+        ),
+        (
+            &format!("---\n{STRIMZI}---\n{}", STRIMZI.replace("shop", "test")),
+            2,
+            "is for cluster test, but",
+        ),
+        (
             "- {name: x, partitons: 1}",
             2,
             "bad.yaml:3: unknown field `partitons`; did you mean `partitions`?",
@@ -211,6 +232,12 @@ pub(super) fn as_an_ordinary_user(shell: &Shell) {
         0,
         "not checked: disks: not authorized",
     );
+    shell.says("gracchus doctor --strict --command-config bob", 3, "not checked");
+    shell.ok("gracchus acl add ann --cluster --operation alter");
+    shell.eventually(
+        "echo 'acls: []' | gracchus apply - --prune acls --keep bob --command-config ann",
+        "no changes",
+    );
     let pruned = shell
         .says("gracchus apply shop.yaml --prune users", 0, "- user bob")
         .out;
@@ -227,6 +254,15 @@ fn an_export_builds_an_equal_cluster() {
     );
     source.write("password", "of-ann");
     source.ok("gracchus apply shop.yaml");
+    // A history that the subject's present level would reject.
+    source.write("more.yaml", "schemas:\n- {subject: s, compatibility: NONE, schema: '\"int\"'}\n- {subject: s, schema: '\"string\"'}\n\
+ - {subject: s, compatibility: DEFAULT}\n- {compatibility: FULL}");
+    source.ok("gracchus apply more.yaml");
+    source.says(
+        "gracchus apply more.yaml --prune schemas --keep ^shop",
+        0,
+        "no changes",
+    );
     let exported = source.ok("gracchus export");
     target.write("all.yaml", &exported);
     target.says(
@@ -235,4 +271,23 @@ fn an_export_builds_an_equal_cluster() {
         "password of user ann (not shown again): ",
     );
     assert_eq!(target.ok("gracchus export"), exported);
+}
+
+#[test]
+fn strimzi_users_keep_their_generated_passwords_and_paused_ones_are_left_alone() {
+    let dev = Dev::start();
+    let shell = Shell::of_dev(&dev);
+    shell.write(
+        "users.yaml",
+        "kind: List\nitems:\n\
+ - {kind: KafkaUser, metadata: {name: ann}, spec: {authentication: {type: scram-sha-512}}}\n\
+ - {kind: Secret, metadata: {name: ann}, stringData: {password: secret}}\n\
+ - {kind: KafkaUser, metadata: {name: bob, annotations: {strimzi.io/pause-reconciliation: true}}, spec: {}}",
+    );
+    shell.ok("gracchus quota set --user bob producer_byte_rate=1MB");
+    shell.says(
+        "gracchus apply users.yaml --prune quotas",
+        0,
+        "+ user ann\n    password for SCRAM-SHA-512\n1 to create, 0 to update, 0 to delete",
+    );
 }
