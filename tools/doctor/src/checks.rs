@@ -15,12 +15,26 @@ use views::topics::is_system;
 use crate::facts::{Facts, Group, Position, Topic};
 
 /// Below these sizes, skew does not matter.
-const SKEW_RECORDS_MIN: i64 = 1000;
+const SKEW_RECORDS_MIN: i64 = 100_000;
+const SMALL_SKEW_RECORDS_MIN: i64 = 1000;
 const SKEW_BYTES_MIN: i64 = 64 << 20;
 const SKEW_LEADERS_MIN: i64 = 12;
 /// Reports arrive within three seconds of each other.
 const CLOCK_SKEW_MS: i64 = 10_000;
 const QUORUM_LAG_MAX: i64 = 1000;
+const INTERNAL_TOPICS: [(&str, &str, &str); 3] = [
+    ("__consumer_offsets", "offsets.topic.replication.factor", "groups"),
+    (
+        "__transaction_state",
+        "transaction.state.log.replication.factor",
+        "transactions and schema registration",
+    ),
+    (
+        "__share_group_state",
+        "share.coordinator.state.topic.replication.factor",
+        "share groups",
+    ),
+];
 
 #[derive(Debug, Serialize)]
 pub(crate) struct Finding {
@@ -50,7 +64,7 @@ const CHECKS: &[Check] = &[
         summary: "This client cannot use some advertised listeners",
         advice: "After bootstrapping, clients connect to these addresses. If the broker is running, set \
             its advertised.listeners to an address that they can reach, or open the port.",
-        find: |facts| facts.unreachable.values().cloned().collect(),
+        find: listeners,
     },
     Check {
         name: "disk-full",
@@ -118,7 +132,21 @@ const CHECKS: &[Check] = &[
         advice: "A few keys probably dominate, which overloads one broker and one consumer. Choose a \
             key with more distinct values. This is also expected for a while after adding \
             partitions.",
-        find: |facts| topics(facts, partition_skew),
+        find: |facts| topics(facts, |name, topic| partition_skew(name, topic, SKEW_RECORDS_MIN)),
+    },
+    Check {
+        name: "small-partition-skew",
+        severity: Info,
+        summary: "Partitions of small topics are skewed",
+        advice: "This evens out if the records have no keys. Otherwise a few keys dominate.",
+        find: |facts| topics(facts, small_partition_skew),
+    },
+    Check {
+        name: "internal-topics",
+        severity: Warning,
+        summary: "Internal topics cannot be created",
+        advice: "Add brokers, or lower these keys and their min.isr on every node.",
+        find: internal_topics,
     },
     Check {
         name: "leader-skew",
@@ -252,6 +280,41 @@ fn incidents(facts: &Facts) -> impl Iterator<Item = Finding> {
         })
 }
 
+/// Without a controller, brokers that do not respond are more likely down, which has its own finding.
+fn listeners(facts: &Facts) -> Vec<String> {
+    let is_down = |id| {
+        facts.overview.health.as_ref().is_some_and(|it| {
+            it.without_controller && it.silent_brokers.contains(id) && it.silent_brokers.len() < it.brokers
+        })
+    };
+    facts
+        .unreachable
+        .iter()
+        .filter(|(id, _)| !is_down(id))
+        .map(|(_, cause)| cause.clone())
+        .collect()
+}
+
+fn internal_topics(facts: &Facts) -> Vec<String> {
+    let brokers = facts.overview.cluster.brokers.len();
+    let missing = INTERNAL_TOPICS
+        .iter()
+        .filter(|(topic, ..)| !facts.topics.contains_key(*topic));
+    let found = missing.filter_map(|(_, key, users)| {
+        let factor: usize = facts
+            .broker_configs
+            .values()
+            .find_map(|it| it.get(*key)?.parse().ok())?;
+        (factor > brokers).then(|| {
+            format!(
+                "{users} will fail: {key}={factor}, with {}",
+                counted(brokers, "broker")
+            )
+        })
+    });
+    found.collect()
+}
+
 fn disks(facts: &Facts, percent_used: std::ops::Range<i64>) -> Vec<String> {
     let found = facts.log_dirs.iter().filter_map(|dir| {
         let (total, free) = (dir.total_bytes.filter(|it| *it > 0)?, dir.usable_bytes?);
@@ -380,7 +443,11 @@ fn outlier(sizes: &[i64], min: i64, factor: f64) -> Option<(usize, f64)> {
         .then(|| (index, (100.0 * largest / total).round()))
 }
 
-fn partition_skew(name: &str, topic: &Topic) -> Option<String> {
+fn small_partition_skew(name: &str, topic: &Topic) -> Option<String> {
+    partition_skew(name, topic, SMALL_SKEW_RECORDS_MIN).xor(partition_skew(name, topic, SKEW_RECORDS_MIN))
+}
+
+fn partition_skew(name: &str, topic: &Topic, records_min: i64) -> Option<String> {
     let records: Option<Vec<i64>> = topic
         .partitions
         .iter()
@@ -388,7 +455,7 @@ fn partition_skew(name: &str, topic: &Topic) -> Option<String> {
         .collect();
     let bytes: Option<Vec<i64>> = topic.partitions.iter().map(|it| it.bytes).collect();
     let measures = [
-        (records, SKEW_RECORDS_MIN, "records"),
+        (records, records_min, "records"),
         (bytes, SKEW_BYTES_MIN, "bytes"),
     ];
     measures

@@ -36,7 +36,7 @@ pub struct DoctorArgs {
     /// How long a lagging group is watched for a commit before it counts as stuck
     #[arg(long, value_name = "PERIOD", default_value = "12s", value_parser = units::amount::<u32>(Unit::Seconds, 1))]
     observe: u32,
-    /// Exit with 3 for warnings too, not only for errors
+    /// Exit with 3 for warnings too, and if a check was denied or timed out
     #[arg(long)]
     strict: bool,
     #[command(flatten)]
@@ -73,8 +73,9 @@ pub async fn run(args: DoctorArgs) -> Result<()> {
     } else {
         Severity::Warning
     };
+    let is_complete = facts.skipped.values().all(|cause| cause == gather::NOT_REPORTED);
     ensure!(
-        findings.iter().all(|it| it.severity >= tolerated),
+        findings.iter().all(|it| it.severity >= tolerated) && (is_complete || !args.strict),
         Exit(LEFT_TO_SEE_TO)
     );
     Ok(())
@@ -132,7 +133,8 @@ fn report(facts: &Facts, findings: &[Finding]) -> String {
         match [Severity::Error, Severity::Warning]
             .map(|severity| findings.iter().filter(|it| it.severity == severity).count())
         {
-            [0, 0] => "no problems found".to_owned(),
+            [0, 0] if facts.skipped.is_empty() => "no problems found".to_owned(),
+            [0, 0] => "no problems found in what could be checked".to_owned(),
             [errors, warnings] => format!("{}, {}", counted(errors, "error"), counted(warnings, "warning")),
         },
     );

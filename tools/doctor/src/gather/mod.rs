@@ -14,6 +14,7 @@ use views::{LeftOut, cluster, partitions, reports, topics, transactions};
 use crate::facts::{Config, Facts, Partition, Topic};
 use crate::listeners;
 
+pub(crate) const NOT_REPORTED: &str = "only Gracchus brokers report them";
 const PART_TIMEOUT: Duration = Duration::from_secs(30);
 
 impl Facts {
@@ -72,7 +73,7 @@ pub(crate) async fn all(client: &Client, observe: Duration) -> Result<Facts> {
         facts
             .skipped
             .entry("open files")
-            .or_insert_with(|| "only Gracchus brokers report them".to_owned());
+            .or_insert_with(|| NOT_REPORTED.to_owned());
     }
     facts.broker_configs = facts
         .part("broker configuration", broker_configs(client, &reachable))
@@ -120,7 +121,9 @@ fn without_secrets(entries: Vec<ConfigEntry>) -> Config {
     };
     entries
         .iter()
-        .filter(|it| !it.is_default() || it.name == "min.insync.replicas")
+        .filter(|it| {
+            !it.is_default() || it.name == "min.insync.replicas" || it.name.ends_with(".replication.factor")
+        })
         .map(|it| (it.name.clone(), shown(it)))
         .collect()
 }
