@@ -102,3 +102,11 @@ drive("the registry's topic is internal, and SQL is not offered unless it is ins
   await page.getByText("2 messages").waitFor();
   assert.equal(await page.getByText("SQL").count(), 0);
 });
+
+drive("a comparison of a bare field is a filter, as on the command line", async (page) => {
+  await page.goto("topics/payments");
+  await page.getByText("2 messages").waitFor();
+  await page.keyboard.press("/");
+  await page.keyboard.type("field3>2\n");
+  await page.getByText("2 matches in 2 scanned").waitFor();
+});

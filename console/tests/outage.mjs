@@ -114,6 +114,19 @@ async function outage(page) {
   const clipped = (cells) => cells.filter((it) => it.scrollWidth > it.clientWidth).map((it) => it.textContent);
   assert.deepEqual(await page.locator(".table, td, th").evaluateAll(clipped), []);
   await look(page, "outage-topics");
+  await page.goto("topics/clicks");
+  await page.getByRole("alert").getByText("1 of 3 partitions offline").waitFor();
+  await look(page, "outage-topic");
+  await page.goto("topics/ledger?tab=partitions");
+  await row(page, "3 · offline").waitFor();
+  assert.deepEqual(await page.locator(".table, td, .badges").evaluateAll(clipped), []);
+  await look(page, "outage-partitions");
+  await page.goto("groups");
+  await row(page, /^shipping.*≥ \d+.*partitions offline/).waitFor();
+  await row(page, /^audit.*\d min/).waitFor();
+  await look(page, "outage-groups");
+  await page.goto("cluster?tab=quorum");
+  await row(page, /^3voternot fetching/).waitFor();
   await flow(page, "outage");
   await page.goto("groups/billing");
   await fact(page, "Time lag", "[\\d.]+ (s|min)");
@@ -127,6 +140,16 @@ async function hidden(page) {
     assert.equal(response.status(), 200);
     assert.doesNotMatch(await response.text(), /orders|ledger|billing/);
   }
+  await cluster.run("acl add watcher --topic orders --group billing --operation describe");
+  for (const [address, shown] of [
+    ["topics", /^orders.*1 group/],
+    ["groups", /^billing.*\d/],
+    ["groups/billing", /^orders0/],
+  ]) {
+    await page.goto(address);
+    await row(page, shown).waitFor();
+    assert.equal(await page.getByRole("button", { name: /^(Delete|Reset)/ }).count(), 0, address);
+  }
 }
 
 async function noMajority(page) {
@@ -135,6 +158,7 @@ async function noMajority(page) {
   await incident.getByText("No active controller").waitFor();
   await incident.getByText("with an unreachable leader").waitFor();
   await fact(page, "Brokers", "1 of 3 online");
+  await fact(page, "Offline", "≥ 1");
   await look(page, "outage-majority");
   await follow(incident, "Broker 2");
   await page.getByText("does not respond, and is not fenced yet").waitFor();

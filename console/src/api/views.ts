@@ -59,7 +59,11 @@ fenced: boolean, leads: number, copies: number, };
 /**
  * A client that a broker has served in the last hour.
  */
-export type BrokerClient = { client_id: string, principal: string, host: string, software: string | null, connections: number, produced_bytes: number,
+export type BrokerClient = { client_id: string, principal: string, host: string, software: string | null, connections: number,
+/**
+ * The broker has reached a limit, so topics or other clients may be missing.
+ */
+truncated: boolean, produced_bytes: number,
 /**
  * When it last produced to each topic.
  */
@@ -265,13 +269,21 @@ export type Group = { group: string,
  */
 type: string, state: string, assignor: string, coordinator: number, lag: number | null,
 /**
- * The age of the oldest unread record. Only the console measures it.
+ * The age of the oldest unread record. Measured on request.
  */
 lag_ms?: number,
 /**
  * By how many records a second the lag has recently grown.
  */
-lag_trend?: number, members: Array<Member>, partitions: Array<GroupPartition>,
+lag_trend?: number,
+/**
+ * Offline partitions are missing from the lag.
+ */
+lag_is_partial?: boolean,
+/**
+ * Which of `read`, `delete` and `describe-configs` the console's user lacks.
+ */
+denied?: Array<string>, members: Array<Member>, partitions: Array<GroupPartition>,
 /**
  * Of a streams group, by their ids.
  */
@@ -290,7 +302,7 @@ export type GroupPartition = { topic: string, partition: number,
  */
 offset: number | null, end: number | null, lag: number | null,
 /**
- * The age of the oldest unread record. Only the console measures it.
+ * The age of the oldest unread record. Measured on request.
  */
 lag_ms?: number,
 /**
@@ -315,13 +327,21 @@ type: string, state: string, protocol_type: string,
  */
 lag: number | null,
 /**
- * The age of the oldest unread record. Only the console measures it.
+ * The age of the oldest unread record. Measured on request.
  */
 lag_ms?: number,
 /**
  * By how many records a second the lag has recently grown.
  */
 lag_trend?: number,
+/**
+ * Offline partitions are missing from the lag.
+ */
+lag_is_partial?: boolean,
+/**
+ * Which of `read`, `delete` and `describe-configs` the console's user lacks.
+ */
+denied?: Array<string>,
 /**
  * Only among the console's figures.
  */
@@ -855,7 +875,11 @@ groups: Array<GroupRow>,
 /**
  * The largest timestamp of its records.
  */
-latest_ms: number | null, };
+latest_ms: number | null,
+/**
+ * Whether the user has Delete on it.
+ */
+may_delete: boolean, };
 
 /**
  * What its coordinator knows of a transactional id.

@@ -24,7 +24,7 @@ const EXAMPLES = [
 
 /** What begins as a condition on a message is taken for one. */
 const LIKE_CEL =
-  /^[\s!(]*(has\(|(key|value|headers)[.[].*([=<>(]| in )|(key|value|timestamp|partition|offset) *([=!]=|[<>]))/;
+  /^[\s!(]*(has\(|(key|value|headers)[.[].*([=<>(]| in )|(key|value|timestamp|partition|offset) *([=!]=|[<>])|[a-zA-Z_]\w* *([=!]=|[<>]=?) *(-?[\d.]+( |$)|['"]))/;
 
 const local = (ms: string) => (ms ? preciseTime(Number(ms)).slice(0, 19).replace(" ", "T") : "");
 const millis = (text: string) => (Date.parse(text) >= 0 ? String(Date.parse(text)) : "");

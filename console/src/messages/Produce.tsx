@@ -59,8 +59,8 @@ function imported(text: string, like: Draft): Draft[] {
       return [
         {
           ...like,
-          key: read(exportedPart(line, "key"), like.key, line.key_schema_id),
-          value: read(exportedPart(line, "value"), like.value, line.value_schema_id),
+          key: read(exportedPart(line, "key", like.key.encoding), like.key, line.key_schema_id),
+          value: read(exportedPart(line, "value", like.value.encoding), like.value, line.value_schema_id),
           headers: [...headers, ...like.headers],
         },
       ];
@@ -174,6 +174,9 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
       (it) => `Write ${plural(it.records, "message")} (${bytes(plan.bytes)}) to ${it.topic}.`,
     );
     const isTombstone = draft.value.encoding === "null" && amount !== "export";
+    const hasBytes =
+      amount === "export" && draft.value.encoding !== "schema" && draft.value.text.includes('"value_base64"');
+    if (hasBytes) steps.push("Lines with value_base64 are written as those bytes; remove that field after an edit.");
     const ofSplitting = amount === "lines" ? splitWarnings(draft.value.text) : [];
     return {
       steps,
@@ -234,7 +237,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
         />
         <PartField
           name="Value"
-          rows={8}
+          rows={6}
           topic={target}
           value={draft.value}
           hasOriginal={Boolean(original)}

@@ -13,10 +13,10 @@ type Line = {
 
 const OF_SCHEMAS = ["key", "value"].flatMap((part) => ["schema_id", "json", "base64"].map((it) => `${part}_${it}`));
 
-/** An export has the bytes of a decoded key or value where encoding it would give others. */
-export function exportedPart(line: Line, name: "key" | "value"): Written {
+/** An export has the bytes of a decoded key or value where encoding it would give others. A chosen subject overrides them. */
+export function exportedPart(line: Line, name: "key" | "value", encoding: string): Written {
   const base64 = line[`${name}_base64`];
-  return base64 && line[name] != null ? { base64 } : line[name];
+  return base64 && encoding !== "schema" && line[name] != null ? { base64 } : line[name];
 }
 
 function checkFields(object: unknown, known: string[], others: string[] = []) {

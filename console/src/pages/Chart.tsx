@@ -20,6 +20,7 @@ export const BY_UNIT: Record<Unit, (value: number | null | undefined) => string>
 const COLOURS = ["#7c68e6", "#14a08a", "#d9822b", "#d6527c", "#3b8fd9", "#8a9a2b"];
 const colour = (n: number) => COLOURS[n % COLOURS.length];
 const POWERS_OF_TWO = Array.from({ length: 50 }, (_, power) => 2 ** power);
+const SECONDS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600];
 const WHOLE = Array.from({ length: 16 }, (_, power) => [1, 2, 5].map((step) => step * 10 ** power)).flat();
 
 function options({ unit, series }: Figures, theme: string, height: number): uPlot.Options {
@@ -43,7 +44,8 @@ function options({ unit, series }: Figures, theme: string, height: number): uPlo
       {
         ...axis,
         size: 24,
-        space: 80,
+        space: 64,
+        incrs: SECONDS,
         values: (_plot, ticks, _axis, _space, step) => ticks.map((tick) => clock(tick, step)),
       },
       {

@@ -2,10 +2,10 @@
 import { Link } from "wouter";
 import type { Broker, ClusterPage as View, Move, Quorum, QuorumReplica, Throttle } from "../api/views";
 import { Proposes } from "../changes";
-import { ago, byteRate, bytes, count, sum, time, ids } from "../format";
+import { ago, byteRate, bytes, count, plural, sum, time, ids } from "../format";
 import { BrokerLink, TopicLink } from "../links";
 import { useMay } from "../permissions";
-import { Badge, type Column, Empty, Facts, Loaded, Page, Section, Table, Tabs, buttons, numbers } from "../ui";
+import { Badge, type Column, Empty, Facts, Loaded, Notice, Page, Section, Table, Tabs, buttons, numbers } from "../ui";
 import { useView } from "../views";
 import { DISKS, NodeFacts } from "./disks";
 import { Meter, Missing } from "./lists";
@@ -26,6 +26,7 @@ export function ClusterPage() {
         {(view) => (
           <>
             <Missing parts={view.left_out} />
+            <Offline brokers={view.cluster.brokers} />
             <Tabs
               tabs={{
                 Brokers: <Brokers view={view} />,
@@ -52,6 +53,17 @@ export function ClusterPage() {
         )}
       </Loaded>
     </Page>
+  );
+}
+
+function Offline({ brokers }: { brokers: Broker[] }) {
+  const offline = brokers.filter((it) => it.fenced).map((it) => it.id);
+  return (
+    offline.length > 0 && (
+      <Notice tone="bad">
+        {plural(offline.length, "broker")} offline ({ids(offline)}), with no report of disks or sizes.
+      </Notice>
+    )
   );
 }
 
@@ -83,20 +95,29 @@ function Brokers({ view: { cluster, quorum, log_dirs } }: { view: View }) {
   return (
     <>
       <Table label="Brokers" rows={cluster.brokers} columns={columns} rowKey={(row) => String(row.id)} />
-      <Section title="Features">
+      <Section title="Feature levels">
         <Facts facts={cluster.features} />
       </Section>
     </>
   );
 }
 
-const VOTERS: Column<QuorumReplica>[] = [
+const FETCH_TIMEOUT_MS = 10_000;
+
+const voters = (latest: number): Column<QuorumReplica>[] => [
   { title: "Node", width: 80, value: (row) => row.node },
   {
     title: "Role",
-    width: 110,
+    width: 190,
     value: (row) => row.role,
-    cell: (row) => <Badge tone={row.role === "leader" ? "good" : "plain"}>{row.role}</Badge>,
+    cell: (row) => (
+      <>
+        <Badge tone={row.role === "leader" ? "good" : "plain"}>{row.role}</Badge>
+        {row.role !== "leader" && (row.last_fetch_ms ?? 0) < latest - FETCH_TIMEOUT_MS && (
+          <Badge tone="bad">not fetching</Badge>
+        )}
+      </>
+    ),
   },
   { title: "Endpoints", value: (row) => row.endpoints.join(", ") },
   numbers("Log end offset", (row) => row.log_end_offset, count, 140),
@@ -119,7 +140,7 @@ function Voters({ quorum }: { quorum: Quorum }) {
         fill
         label="Quorum"
         rows={quorum.replicas}
-        columns={VOTERS}
+        columns={voters(Math.max(...quorum.replicas.map((it) => it.last_fetch_ms ?? 0)))}
         rowKey={(row) => `${row.node} ${row.directory}`}
       />
     </>

@@ -1,5 +1,5 @@
 // A graph of the clients that write topics and the groups that read them.
-import { type ReactNode, useState } from "react";
+import { type ReactNode, useMemo, useState } from "react";
 import type { Flows, TopicFlow } from "../api/views";
 import { ago, count, plural, words } from "../format";
 import { GroupLink, TopicLink } from "../links";
@@ -43,13 +43,14 @@ const text = ({ topic, producers, groups }: TopicFlow): string =>
   [topic, ...producers.flatMap((it) => [it.client_id, it.principal]), ...groups.map((it) => it.group)].join(" ");
 
 function AllTopics({ flows }: { flows: Flows }): ReactNode {
-  const { found, search, nothing } = useSearched(flows.topics, text);
+  const own = useMemo(() => flows.topics.filter((it) => it.topic !== "_schemas"), [flows]);
+  const { found, search, nothing } = useSearched(own, text);
   const topics = found.slice(0, TOPICS_MAX);
   return (
     <>
       <div className="row">
         <Search label="Search topics, clients and groups" {...search} />
-        <Counted found={topics.length} of={flows.topics.length} kind="topic" />
+        <Counted found={topics.length} of={own.length} kind="topic" />
       </div>
       <Graph flows={flows} topics={topics} empty={nothing} />
     </>
@@ -126,7 +127,7 @@ function Graph({ flows, topics, empty }: { flows: Flows; topics: TopicFlow[]; em
     <>
       <Missing parts={flows.left_out} />
       {!flows.has_all_producers && !flows.left_out.length && (
-        <p className="muted">Some brokers do not report their clients, so producers may be missing.</p>
+        <p className="muted">Some brokers do not report all their clients, so producers may be missing.</p>
       )}
       {topics.length ? (
         <div className="flow">

@@ -25,7 +25,7 @@ import {
 import { useView } from "../views";
 import { Acls } from "./Acls";
 import { HistoryChart } from "./Chart";
-import { Trend, caughtUp, lagTime } from "./lag";
+import { Lag, Trend, caughtUp, lagTime } from "./lag";
 import { State, useSearched, useSelection } from "./lists";
 import { Settings } from "./Settings";
 
@@ -36,14 +36,18 @@ export function GroupPage({ name }: { name: string }) {
   const isOperator = useMay()("describe") !== false;
   const actions = group && (
     <>
-      <Opens label="Reset offsets" form={(close) => <Reset group={group} onClose={close} />} />
-      <Proposes
-        danger
-        label="Delete"
-        title={`Delete ${name}`}
-        change={{ kind: "delete_groups", groups: [name] }}
-        onDone={() => navigate("/groups")}
-      />
+      {allows(group, "read") && (
+        <Opens label="Reset offsets" form={(close) => <Reset group={group} onClose={close} />} />
+      )}
+      {allows(group, "delete") && (
+        <Proposes
+          danger
+          label="Delete"
+          title={`Delete ${name}`}
+          change={{ kind: "delete_groups", groups: [name] }}
+          onDone={() => navigate("/groups")}
+        />
+      )}
     </>
   );
   return (
@@ -65,7 +69,7 @@ export function GroupPage({ name }: { name: string }) {
           <>
             <Facts
               facts={{
-                Lag: count(group.lag),
+                Lag: <Lag of={group} />,
                 "Time lag": (
                   <span title="The age of the oldest unread record. It needs Read on the topics.">
                     {lagTime(group.lag_ms)}
@@ -96,7 +100,9 @@ export function GroupPage({ name }: { name: string }) {
                     />
                   ),
                 }),
-                Configuration: <Settings owner={{ kind: "group", name }} />,
+                ...(allows(group, "describe-configs") && {
+                  Configuration: <Settings owner={{ kind: "group", name }} />,
+                }),
                 ...(isOperator && { ACLs: <Acls about={{ resource: "group", name }} /> }),
               }}
             />
@@ -107,6 +113,7 @@ export function GroupPage({ name }: { name: string }) {
   );
 }
 
+const allows = (group: Group, operation: string) => !group.denied?.includes(operation);
 const topicsOf = (group: Group) => [...new Set(group.partitions.map((row) => row.topic))];
 const keyOf = (row: GroupPartition) => `${row.topic}:${row.partition}`;
 const readersOf = (row: GroupPartition) => row.member ?? row.members?.join(", ");
@@ -146,16 +153,20 @@ function Offsets({ group }: { group: Group }) {
         />
         {chosen.length > 0 && (
           <div className="row end">
-            <Opens
-              label={`Reset ${plural(chosen.length, "partition")}`}
-              form={(close) => <Reset group={group} only={joined(chosen)} onClose={close} />}
-            />
-            <Proposes
-              danger
-              label={`Delete ${plural(chosen.length, "offset")}`}
-              change={{ kind: "delete_offsets", group: group.group, topics: joined(chosen) }}
-              onDone={clear}
-            />
+            {allows(group, "read") && (
+              <Opens
+                label={`Reset ${plural(chosen.length, "partition")}`}
+                form={(close) => <Reset group={group} only={joined(chosen)} onClose={close} />}
+              />
+            )}
+            {allows(group, "delete") && (
+              <Proposes
+                danger
+                label={`Delete ${plural(chosen.length, "offset")}`}
+                change={{ kind: "delete_offsets", group: group.group, topics: joined(chosen) }}
+                onDone={clear}
+              />
+            )}
           </div>
         )}
       </div>
@@ -178,13 +189,17 @@ function Topics({ group }: { group: Group }) {
     { title: "Topic", value: (topic) => topic, cell: (topic) => <TopicLink name={topic} /> },
     numbers("Partitions", (topic) => of(topic).length),
     numbers("Lag", (topic) => (of(topic).some((row) => row.lag != null) ? sum(of(topic).map((row) => row.lag)) : null)),
-    buttons(150, (topic) => (
-      <Proposes
-        danger
-        label="Delete offsets"
-        change={{ kind: "delete_offsets", group: group.group, topics: [topic] }}
-      />
-    )),
+    buttons(
+      150,
+      (topic) =>
+        allows(group, "delete") && (
+          <Proposes
+            danger
+            label="Delete offsets"
+            change={{ kind: "delete_offsets", group: group.group, topics: [topic] }}
+          />
+        ),
+    ),
   ];
   return (
     <Table

@@ -7,7 +7,7 @@ import { count, plural, words } from "../format";
 import { GroupLink, groupAddress } from "../links";
 import { type Column, Csv, Loaded, Page, Search, Select, Table, buttons, numbers, useParameter } from "../ui";
 import { ask, useView } from "../views";
-import { Trend, lagTime } from "./lag";
+import { Lag, Trend, lagTime } from "./lag";
 import { Counted, State, useFigures, useSearched, useSelection } from "./lists";
 
 export function GroupsPage() {
@@ -53,11 +53,15 @@ function Groups({ groups }: { groups: GroupRow[] }) {
     fetch: async (names, signal) =>
       (await ask("/api/groups/figures", { names }, signal)).map((row) => [row.group, row]),
   });
+  const mayDelete = (group: string) => !figures.get(group)?.denied?.includes("delete");
   const columns = useMemo(
     () => [
       ...BARE,
       figure(numbers<GroupRow>("Members", (row) => figures.get(row.group)?.members, count, 100)),
-      figure(numbers<GroupRow>("Lag", (row) => figures.get(row.group)?.lag, count, 115)),
+      figure<GroupRow>({
+        ...numbers<GroupRow>("Lag", (row) => figures.get(row.group)?.lag, count, 115),
+        cell: (row) => <Lag of={figures.get(row.group)} />,
+      }),
       figure(numbers<GroupRow>("Time lag", (row) => figures.get(row.group)?.lag_ms, lagTime, 100)),
       figure<GroupRow>({
         title: "Trend",
@@ -65,9 +69,10 @@ function Groups({ groups }: { groups: GroupRow[] }) {
         value: (row) => figures.get(row.group)?.lag_trend,
         cell: (row) => <Trend of={figures.get(row.group)} />,
       }),
-      buttons<GroupRow>(60, ({ group }) => (
-        <Deletes name={group} change={{ kind: "delete_groups", groups: [group] }} />
-      )),
+      buttons<GroupRow>(
+        60,
+        ({ group }) => mayDelete(group) && <Deletes name={group} change={{ kind: "delete_groups", groups: [group] }} />,
+      ),
     ],
     [figures, names],
   );
@@ -83,7 +88,7 @@ function Groups({ groups }: { groups: GroupRow[] }) {
         />
         <Select label="State" options={[["", "all"], ...states]} value={state} onChange={setState} />
         <div className="row end">
-          {chosen.length > 0 && (
+          {chosen.some(mayDelete) && (
             <Proposes
               danger
               label={`Delete ${plural(chosen.length, "group")}`}
@@ -95,7 +100,11 @@ function Groups({ groups }: { groups: GroupRow[] }) {
           <Csv
             name="groups"
             rows={async () =>
-              (await load(names)).map(({ lag_ms, lag_trend, ...row }) => ({ ...row, members: row.members, lag_ms }))
+              (await load(names)).map(({ lag_ms, lag_trend, lag_is_partial, denied, ...row }) => ({
+                ...row,
+                members: row.members,
+                lag_ms,
+              }))
             }
           />
         </div>

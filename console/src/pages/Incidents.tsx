@@ -47,7 +47,15 @@ export function IncidentCard({
   );
 }
 
-export function Timeline({ events, since }: { events: Event[]; since: number }): ReactNode {
+export function Timeline({
+  events,
+  since,
+  lacksController,
+}: {
+  events: Event[];
+  since: number;
+  lacksController?: boolean;
+}): ReactNode {
   return (
     <section className={events.length > FEW_EVENTS ? "card chart timeline tall" : "card chart timeline"}>
       <div className="row">
@@ -56,8 +64,14 @@ export function Timeline({ events, since }: { events: Event[]; since: number }):
           since {time(since)} {zone(since)}
         </small>
       </div>
-      {events.length ? (
+      {events.length || lacksController ? (
         <ol tabIndex={0} aria-label="Timeline">
+          {lacksController && (
+            <li className="bad">
+              <span className="muted">now</span>
+              <span className="toned">No active controller, so no events are recorded</span>
+            </li>
+          )}
           {events.map(({ at_ms, severity, text, topics }, n) => (
             <li key={n} className={TONES[severity]}>
               <span className="muted">{time(at_ms).slice(5)}</span>

@@ -31,7 +31,7 @@ export function OverviewPage() {
           </>
         )}
       </Loaded>
-      {isOperator && <Activity />}
+      {isOperator && <Activity lacksController={!!health?.without_controller} />}
       {isOperator === false && (
         <p className="muted">
           You see the <Link href="/topics">topics</Link> and <Link href="/groups">groups</Link> that you have
@@ -53,10 +53,14 @@ function Summary({
   view: Overview;
 }) {
   const up = brokers.filter(({ id, fenced }) => !fenced && !health?.silent_brokers.includes(id)).length;
+  const all = health?.brokers ?? brokers.length;
   // Without a controller, ISRs are those from before the failure.
   const partitions = (names: string[] | undefined, tone: Tone) =>
     names?.length ? (
-      <span className={`toned ${tone}`}>{count(names.length)}</span>
+      <span className={`toned ${tone}`}>
+        {health?.without_controller && "≥ "}
+        {count(names.length)}
+      </span>
     ) : (
       count(health?.without_controller ? null : names?.length)
     );
@@ -64,11 +68,11 @@ function Summary({
     <Facts
       facts={{
         Brokers:
-          up === brokers.length ? (
+          up === all ? (
             <Link href="/cluster">{count(up)}</Link>
           ) : (
             <Link className="toned bad" href="/cluster">
-              {up} of {brokers.length} online
+              {up} of {all} online
             </Link>
           ),
         Topics: <Link href="/topics">{count(topics)}</Link>,
@@ -114,7 +118,7 @@ function scope({ brokers, missing_brokers: missing, versions }: ClusterActivity)
   return `The last hour of ${plural(brokers.length, "broker")}${without}. Latencies are of the slowest. Version ${versions.join(", ")}.`;
 }
 
-function Activity() {
+function Activity({ lacksController }: { lacksController: boolean }) {
   return (
     <Loaded query={useView("/api/activity", undefined, SAMPLED)}>
       {(activity) =>
@@ -126,7 +130,7 @@ function Activity() {
           <>
             <p className="muted">{scope(activity)}</p>
             <div className="charts">
-              <Timeline events={activity.events} since={activity.events_since_ms} />
+              <Timeline events={activity.events} since={activity.events_since_ms} lacksController={lacksController} />
               {activity.charts.map((chart) => (
                 <Chart key={chart.title} times={activity.times_ms} chart={chart} />
               ))}

@@ -3,16 +3,17 @@ import { useMemo, useState } from "react";
 import { Link, useLocation } from "wouter";
 import type { GroupRow, Partition, Producer, Replica, Topic, TopicPage as View } from "../api/views";
 import { Opens, Proposes } from "../changes";
-import { NONE, ago, bytes, count, rate, sum } from "../format";
+import { NONE, ago, bytes, count, plural, rate, sum } from "../format";
 import { GroupLink } from "../links";
 import { Messages } from "../messages";
 import { useHasSql, useMay } from "../permissions";
 import { sqlAddress } from "../sql";
-import { Badge, type Column, Facts, Loaded, Page, Table, Tabs, buttons, numbers } from "../ui";
+import { Badge, type Column, Facts, Loaded, Notice, Page, Table, Tabs, buttons, numbers } from "../ui";
 import { SELDOM, useView } from "../views";
 import { Acls } from "./Acls";
 import { HistoryChart } from "./Chart";
 import { TopicFlowTab } from "./Flow";
+import { Lag } from "./lag";
 import { Missing, State } from "./lists";
 import { TopicSchemas } from "./Schemas";
 import { SettingButton, Settings } from "./Settings";
@@ -33,20 +34,27 @@ export function TopicPage({ name }: { name: string }) {
         {(view) => (
           <>
             <Summary view={view} />
+            <Offline topic={view.topic} />
             <Tabs
               tabs={{
                 Messages: <Messages topic={name} isCompacted={isCompacted(view.topic)} />,
                 Partitions: <Partitions view={view} />,
                 Consumers: <Readers name={name} />,
                 Producers: (
-                  <Table
-                    fill
-                    label="Producers"
-                    rows={view.producers}
-                    columns={PRODUCERS}
-                    rowKey={(row) => `${row.partition} ${row.producer_id}`}
-                    empty="No active idempotent or transactional producers."
-                  />
+                  <>
+                    <p className="muted">
+                      Partitions know producers by ID. <Link href="?tab=data-flow">Data flow</Link> has client IDs and
+                      users.
+                    </p>
+                    <Table
+                      fill
+                      label="Producers"
+                      rows={view.producers}
+                      columns={PRODUCERS}
+                      rowKey={(row) => `${row.partition} ${row.producer_id}`}
+                      empty="No active idempotent or transactional producers."
+                    />
+                  </>
                 ),
                 "Data flow": <TopicFlowTab name={name} />,
                 ...(allows(view, "describe-configs") && {
@@ -146,6 +154,18 @@ function Summary({ view }: { view: View }) {
   );
 }
 
+function Offline({ topic }: { topic: Topic }) {
+  const offline = topic.partitions.filter((row) => row.leader == null).length;
+  return (
+    offline > 0 && (
+      <Notice tone="bad">
+        {count(offline)} of {plural(topic.partitions.length, "partition")} offline. Records there cannot be read or
+        written, and are not shown. <Link href="/">The overview</Link> has the cause.
+      </Notice>
+    )
+  );
+}
+
 function Copies({ of, replicas }: { of: Partition; replicas: ReadonlyMap<string, Replica> }) {
   const badges = of.replicas.map((id) => {
     const lag = replicas.get(`${of.partition} ${id}`)?.lag;
@@ -153,7 +173,7 @@ function Copies({ of, replicas }: { of: Partition; replicas: ReadonlyMap<string,
     const notes = [
       offline ? "offline" : of.adding_replicas.includes(id) ? "adding" : !inSync && "out of sync",
       of.removing_replicas.includes(id) && "removing",
-      of.eligible_leader_replicas?.includes(id) && "eligible leader",
+      of.eligible_leader_replicas?.includes(id) && "ELR",
       !!lag && `lag ${count(lag)}`,
     ];
     return (
@@ -176,7 +196,7 @@ function Leader({ of: { leader, replicas } }: { of: Partition }) {
 }
 
 const SIZES: Column<Partition>[] = [
-  numbers("Records", (row) => row.records),
+  numbers("Records", (row) => row.records, count, 110),
   numbers("Size", (row) => row.bytes, bytes, 95),
 ];
 
@@ -195,17 +215,17 @@ function Partitions({ view }: { view: View }) {
     [view.replicas],
   );
   const columns: Column<Partition>[] = [
-    { title: "Partition", width: 95, value: (row) => row.partition },
+    { title: "Partition", width: 85, value: (row) => row.partition },
     { title: "Leader", width: 145, value: (row) => row.leader, cell: (row) => <Leader of={row} /> },
     {
       title: "Replicas",
       value: (row) => row.isr.length - row.replicas.length,
       cell: (row) => <Copies of={row} replicas={replicas} />,
     },
-    numbers("Start offset", (row) => row.start),
-    numbers("End offset", (row) => row.end),
+    numbers("Start offset", (row) => row.start, count, 110),
+    numbers("End offset", (row) => row.end, count, 110),
     ...(isTiered(view.topic) ? TIERED_SIZES : SIZES),
-    buttons(170, (row) => (
+    buttons(180, (row) => (
       <>
         {mayReassign && <button onClick={() => setMoved(row)}>Reassign</button>}
         {allows(view, "delete") && (
@@ -248,7 +268,7 @@ const READERS: Column<GroupRow>[] = [
     cell: (row) => (row.state ? <State state={row.state} /> : NONE),
   },
   numbers("Members", (row) => row.members),
-  numbers("Lag in this topic", (row) => row.lag, count, 160),
+  { ...numbers<GroupRow>("Lag in this topic", (row) => row.lag, count, 160), cell: (row) => <Lag of={row} /> },
 ];
 
 function Readers({ name }: { name: string }) {

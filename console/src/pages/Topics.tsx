@@ -5,8 +5,10 @@ import type { TopicNames, TopicRow, TopicUse } from "../api/views";
 import { Deletes, Opens, Proposes } from "../changes";
 import { NONE, ago, bytes, count, plural, rate, sum } from "../format";
 import { TopicLink, topicAddress } from "../links";
+import { useMay } from "../permissions";
 import { Badge, Checkbox, type Column, Csv, Loaded, Page, Search, Table, buttons, numbers, useParameter } from "../ui";
 import { SELDOM, ask, useView } from "../views";
+import { Lag } from "./lag";
 import { Counted, itself, useFigures, useSearched, useSelection } from "./lists";
 import { CreateTopic } from "./topicForms";
 
@@ -71,16 +73,26 @@ function columns(figures: ReadonlyMap<string, TopicRow>, uses: ReadonlyMap<strin
       ...numbers<string>("Groups", (topic) => uses.get(topic)?.groups.length, count, 82),
       cell: (topic) => <Groups of={uses.get(topic)} />,
     },
-    numbers("Lag", (topic) => lagOf(uses.get(topic)), count, 88),
+    {
+      ...numbers<string>("Lag", (topic) => lagOf(uses.get(topic)), count, 88),
+      cell: (topic) => (
+        <Lag of={{ lag: lagOf(uses.get(topic)), lag_is_partial: uses.get(topic)?.groups[0]?.lag_is_partial }} />
+      ),
+    },
     buttons(
       46,
-      (topic) => !isInternal(topic) && <Deletes name={topic} change={{ kind: "delete_topics", topics: [topic] }} />,
+      (topic) =>
+        !isInternal(topic) &&
+        uses.get(topic)?.may_delete !== false && (
+          <Deletes name={topic} change={{ kind: "delete_topics", topics: [topic] }} />
+        ),
     ),
   ];
 }
 
 function Topics({ names }: { names: TopicNames }) {
   const [, navigate] = useLocation();
+  const mayElect = useMay()("alter");
   const [internal, setInternal] = useParameter("internal");
   const all = useMemo(() => {
     const own = names.topics.filter((name) => name !== SCHEMAS);
@@ -112,9 +124,11 @@ function Topics({ names }: { names: TopicNames }) {
         <Search label="Search topics" {...search} />
         <Checkbox label="Show internal" value={!!internal} onChange={(shown) => setInternal(shown ? "1" : "")} />
         <div className="row end">
-          {chosen.length > 0 && (
+          {chosen.length > 0 && mayElect && (
+            <Proposes label="Elect leaders" change={{ kind: "elect_leaders", topics: chosen }} />
+          )}
+          {chosen.some((topic) => uses.figures.get(topic)?.may_delete !== false) && (
             <>
-              <Proposes label="Elect leaders" change={{ kind: "elect_leaders", topics: chosen }} />
               <Proposes
                 danger
                 label={`Purge ${plural(chosen.length, "topic")}`}

@@ -15,7 +15,15 @@ function Fullness({ dir: { total_bytes: total, usable_bytes: free } }: { dir: Lo
 
 export const DISKS: Column<LogDir>[] = [
   { title: "Broker", width: 85, value: (dir) => dir.broker },
-  { title: "Log directory", value: (dir) => dir.path },
+  {
+    title: "Log directory",
+    value: (dir) => dir.path,
+    cell: (dir) => (
+      <div className="path" title={dir.path}>
+        <bdi>{dir.path}</bdi>
+      </div>
+    ),
+  },
   {
     title: "State",
     value: (dir) => dir.trouble ?? "",

@@ -141,6 +141,9 @@ pub(crate) fn run(arguments: &[String]) -> ExitCode {
         Err(error) => {
             // Help and version go to the standard output, mistakes to the error output.
             let _ = error.print();
+            if let Some(tip) = habits::tip(&error) {
+                eprintln!("{tip}");
+            }
             return ExitCode::from(u8::try_from(error.exit_code()).unwrap_or(2));
         }
     };

@@ -19,9 +19,38 @@ const FLAGS: [(&[&str], &str); 15] = [
     (&["group", "delete-offsets"], "--group"),
 ];
 
+/// Rewrites the flags of kcat and rpk, where they would be an error here.
+fn from_other_tools(mut words: Vec<&str>) -> Vec<&str> {
+    let end = words.iter().position(|it| *it == "--").unwrap_or(words.len());
+    for at in (3..end).rev() {
+        let ours: &[&str] = match (words[1], words[at - 1], words[at]) {
+            ("consume" | "produce", "-t", topic)
+                if topic.starts_with(char::is_alphabetic) && topic.parse::<f64>().is_err() =>
+            {
+                &["--topic", topic]
+            }
+            ("consume", "-o", "beginning" | "start") => &["--offset", "earliest"],
+            ("consume", "-o", "end") => &["--offset", "latest"],
+            ("schema", "--schema", file) => &[file],
+            _ => continue,
+        };
+        words.splice(at - 1..=at, ours.iter().copied());
+    }
+    words
+}
+
+/// What to use instead of flags that cannot be combined.
+pub(crate) fn tip(error: &clap::Error) -> Option<&'static str> {
+    let text = error.to_string();
+    (error.kind() == clap::error::ErrorKind::ArgumentConflict
+        && text.contains("'--until-end'")
+        && text.contains("'--group"))
+    .then_some("tip: in a group, --timeout 10s exits once no more records arrive")
+}
+
 /// Moves the values of such a flag directly behind the command. `arguments` starts with the program's name.
 pub(crate) fn as_positional(arguments: &[String]) -> Vec<&str> {
-    let all = Vec::from_iter(arguments.iter().map(String::as_str));
+    let all = from_other_tools(arguments.iter().map(String::as_str).collect());
     let Some((command, flag)) = FLAGS
         .iter()
         .find(|(command, _)| all.get(1..=command.len()) == Some(command))

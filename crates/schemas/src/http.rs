@@ -76,7 +76,11 @@ impl Http {
                         status: status @ (408 | 429 | 500..),
                         body,
                     }) => {
-                        format!("status {status} {}", excerpt(&body))
+                        let json: serde_json::Value = serde_json::from_slice(&body).unwrap_or_default();
+                        format!(
+                            "status {status} {}",
+                            excerpt(json["message"].as_str().map_or(&body, str::as_bytes))
+                        )
                     }
                     Ok(answer) => {
                         self.preferred.store(index, Ordering::Relaxed);

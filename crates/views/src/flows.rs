@@ -14,7 +14,8 @@ pub async fn all(client: &Client) -> Result<Flows, ClientError> {
     if may_describe(client).await? {
         let online = moves::serving(client).await?;
         let lists: Vec<Vec<BrokerClient>> = reports::of_brokers(client, &online, reports::CLIENTS).await?;
-        flows.has_all_producers = lists.len() == online.len();
+        flows.has_all_producers =
+            lists.len() == online.len() && !lists.iter().flatten().any(|it| it.truncated);
         for (topic, producer) in producers(&lists) {
             topics.entry(topic).or_default().producers.push(producer);
         }

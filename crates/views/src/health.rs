@@ -1,6 +1,6 @@
 //! What is missing in a cluster, and whether records can still be written and read.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::{
@@ -70,9 +70,27 @@ impl Health {
                 .extend(errors.map(|error| format!("broker {broker}: {error}")));
             health.note_answer(broker, answer.map(|it| Ok(it?.log_dirs)));
         }
-        health.without_controller = is_led == Some(false);
+        // A query that went to a silent broker says nothing about the quorum.
+        let is_unknown = metadata
+            .controller
+            .is_some_and(|id| health.silent_brokers.contains(&id));
+        health.without_controller = is_led == Some(false) && !is_unknown;
+        health.note_unlisted(cluster, &topics);
         health.well = health.is_well();
         Ok(health)
+    }
+
+    /// Before 4.0, Apache Kafka omits offline brokers; only their replicas show them.
+    fn note_unlisted(&mut self, cluster: &ClusterDescription, topics: &[TopicDescription]) {
+        let partitions = topics.iter().flat_map(|topic| &topic.partitions);
+        let mut unlisted = BTreeSet::from_iter(partitions.flat_map(|it| {
+            it.replicas
+                .iter()
+                .filter(|id| it.leader.is_none() || !it.isr.contains(id))
+        }));
+        unlisted.retain(|id| cluster.nodes.iter().all(|node| node.broker.id != **id));
+        self.brokers += unlisted.len();
+        self.fenced_brokers.extend(unlisted);
     }
 
     /// Notes what a broker has told of its log directories; `None` where the time ran out.

@@ -51,7 +51,10 @@ pub(crate) fn incidents<'a>(health: &Health, topics: impl Iterator<Item = &'a To
             ..Effect::default()
         };
         let advice = "Start the offline controllers. If a majority is permanently lost, see `gracchus quorum recover --help`.";
-        match all.first_mut().filter(|_| down(health).next().is_some()) {
+        // A few fenced brokers do not explain it: a working controller has fenced them.
+        let is_explained =
+            !health.silent_brokers.is_empty() || health.fenced_brokers.len() * 2 >= health.brokers.max(1);
+        match all.first_mut().filter(|_| is_explained) {
             Some(first) => {
                 first
                     .effects

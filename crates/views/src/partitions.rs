@@ -105,13 +105,31 @@ pub async fn offsets(
     partitions: &[TopicPartition],
     spec: OffsetSpec,
 ) -> Result<FoundOffsets, ClientError> {
-    let wanted = partitions
-        .iter()
-        .map(|partition| (partition.clone(), spec))
-        .collect();
-    client
+    let offline = still_offline(client, partitions).await;
+    let (skipped, online): (Vec<_>, Vec<_>) = partitions.iter().cloned().partition(|it| offline.contains(it));
+    let wanted = online.into_iter().map(|partition| (partition, spec)).collect();
+    let mut found = client
         .list_offsets(&wanted, IsolationLevel::ReadUncommitted)
-        .await
+        .await?;
+    found.extend(
+        skipped
+            .into_iter()
+            .map(|it| (it, Err(ErrorCode::LeaderNotAvailable.into()))),
+    );
+    Ok(found)
+}
+
+/// Partitions that had no leader before, and have none now. Waiting for an election would slow every page during an outage.
+async fn still_offline(client: &Client, partitions: &[TopicPartition]) -> BTreeSet<TopicPartition> {
+    let metadata = client.metadata();
+    let leaderless = partitions.iter().filter(|it| {
+        metadata.topic(&it.topic).is_some() && metadata.leader(&it.topic, it.partition).is_none()
+    });
+    let topics = BTreeSet::from_iter(leaderless.map(|it| &*it.topic));
+    let now = described(client, topics).await.unwrap_or_default();
+    now.into_iter()
+        .filter_map(|(partition, it)| it.leader.is_none().then_some(partition))
+        .collect()
 }
 
 /// The offset that was found of a partition.

@@ -16,6 +16,8 @@ pub const CLIENTS: &str = "clients";
 /// The name of [`crate::Services`]. It is the only report that needs no ACL.
 pub const SERVICES: &str = "services";
 
+/// A broker keeps this many.
+const EVENTS_MAX: usize = 200;
 /// Brokers sample every ten seconds, each at its own moment.
 const SAMPLE_VALID_MS: i64 = 15_000;
 
@@ -63,7 +65,7 @@ pub async fn activity(client: &Client) -> Result<ClusterActivity, ClientError> {
 fn combine(mut reports: Vec<NodeReport>) -> ClusterActivity {
     let brokers = reports.iter().map(|it| it.node).collect();
     let versions = BTreeSet::from_iter(reports.iter().map(|it| it.version.clone()));
-    reports.sort_by_key(|it| std::cmp::Reverse(it.started_ms));
+    reports.sort_by_key(|it| (it.times_ms.len(), std::cmp::Reverse(it.started_ms)));
     let Some(mut total) = reports.pop() else {
         return ClusterActivity::default();
     };
@@ -74,8 +76,13 @@ fn combine(mut reports: Vec<NodeReport>) -> ClusterActivity {
         versions: versions.into_iter().collect(),
         times_ms: total.times_ms,
         charts: total.charts,
+        events_since_ms: Some(
+            total
+                .events
+                .get(EVENTS_MAX - 1)
+                .map_or(total.started_ms, |oldest| oldest.at_ms),
+        ),
         events: total.events,
-        events_since_ms: Some(total.started_ms),
     }
 }
 

@@ -10,7 +10,7 @@ use model::TopicPartition;
 use model::acl::Operation;
 use tokio::time::timeout;
 
-use crate::asking::{MOMENT, about, in_time, kept, refusal};
+use crate::asking::{MOMENT, about, in_time, kept, refusal, within};
 use crate::moves::{Disks, Reassignments, copies, reassignments_if_told, serving};
 use crate::partitions::{self, Content, contents};
 use crate::{Partition, Replica, Topic, TopicNames, TopicPage, TopicRow, access, transactions};
@@ -31,7 +31,12 @@ pub async fn describe(
     // No names at all would mean every topic.
     if !names.is_empty() {
         for (name, outcome) in client.describe_topics(names, page).await? {
-            described.push(outcome.map_err(|error| refused(&name, error))?);
+            described.push(outcome.map_err(|mut error| {
+                if error.is_denial() {
+                    error.message = Some("not authorized: needs Describe on the topic".to_owned());
+                }
+                refused(&name, error)
+            })?);
         }
     }
     Ok(described)
@@ -153,7 +158,9 @@ pub async fn rows(client: &Client, names: &[String]) -> Result<Vec<TopicRow>, Cl
         false => reassignments_if_told(client).await,
         true => Reassignments::new(),
     };
-    let minima = min_isrs(client, &lacking).await?;
+    let minima = within(MOMENT, min_isrs(client, &lacking))
+        .await
+        .unwrap_or_default();
     let row = |topic: &TopicDescription| {
         let keys = keys(topic);
         let sum = |figure: fn(&Content) -> Option<i64>| -> Option<i64> {
@@ -267,7 +274,7 @@ pub async fn page(client: &Client, name: &str) -> Result<TopicPage, ClientError>
             name,
             BrokerError {
                 code: model::ErrorCode::TopicAuthorizationFailed,
-                message: Some("not authorized: requires DescribeConfigs on the topic".to_owned()),
+                message: Some("not authorized: needs DescribeConfigs on the topic".to_owned()),
             },
         )),
         false => Ok(all),

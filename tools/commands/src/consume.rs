@@ -409,14 +409,23 @@ async fn read_to_limit(
             continue;
         }
         let (mut taken, mut written) = (0, 0);
-        for record in unwritten.iter() {
-            if limits.is_reached(tally.records + written) || out.len() > BUFFER_BYTES_MAX {
-                break;
+        let formatting = async {
+            for record in unwritten.iter() {
+                if limits.is_reached(tally.records + written) || out.len() > BUFFER_BYTES_MAX {
+                    break;
+                }
+                taken += 1;
+                // A fetch does not stop at the end that was set.
+                let end = limits.ends.as_ref().and_then(|ends| ends.get(&record.partition));
+                written +=
+                    u64::from(end.is_none_or(|end| record.offset < *end) && write(record, &mut out).await);
             }
-            taken += 1;
-            // A fetch does not stop at the end that was set.
-            let end = limits.ends.as_ref().and_then(|ends| ends.get(&record.partition));
-            written += u64::from(end.is_none_or(|end| record.offset < *end) && write(record, &mut out).await);
+        };
+        // Decoding may wait for a registry.
+        tokio::select! {
+            biased;
+            () = formatting => {}
+            code = stop.stopped() => return Ok(Ended::Stopped(code)),
         }
         let stopped = match print(&mut out, stop).await? {
             Printed::Whole(stopped) => stopped,

@@ -137,8 +137,13 @@ impl Csv {
             };
             return;
         };
+        let taken = Vec::from_iter(self.columns.iter().map(|it| it.title.clone()));
         let columns = first.iter().map(|(name, _)| Column {
-            title: name.clone(),
+            title: if taken.contains(name) {
+                format!("value.{name}")
+            } else {
+                name.clone()
+            },
             content: Content::ValueField(name.clone()),
             was_found: true,
         });

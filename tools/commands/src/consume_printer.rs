@@ -194,7 +194,11 @@ impl Printer {
 
     pub(crate) fn finish(&mut self) -> anyhow::Result<()> {
         self.progress = None;
-        self.decoding.report();
+        if let Some(cause) = self.decoding.report()
+            && (self.filter.reads_fields() || matches!(self.layout, Layout::Csv(_)))
+        {
+            anyhow::bail!("the result is incomplete, because some records could not be decoded: {cause}");
+        }
         let mut out = Vec::new();
         if let Layout::Csv(csv) = &mut self.layout {
             csv.finish(&mut out);

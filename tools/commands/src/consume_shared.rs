@@ -94,7 +94,12 @@ async fn read_to_limit(
                 break;
             }
             if repeats.admit(record) {
-                write(record, &mut out).await;
+                // Decoding may wait for a registry.
+                tokio::select! {
+                    biased;
+                    () = write(record, &mut out) => {}
+                    code = stop.stopped() => return Ok(Ended::Stopped(code)),
+                }
                 written.push(record);
             } else {
                 has_repeat = true;

@@ -6,7 +6,7 @@ use gracchus_terminal::output::{harmless, joined};
 use model::counted;
 use serde_json::Value;
 
-const OPERATORS: &str = "--where accepts PATH, PATH=TEXT or PATH~REGEX, without quotes or spaces \
+pub(super) const OPERATORS: &str = "--where accepts PATH, PATH=TEXT or PATH~REGEX, without quotes or spaces \
      around the parts, or a filter such as `value.total > 100 && value.status == 'PAID'`";
 
 /// How many field names a message suggests.
@@ -67,8 +67,11 @@ impl FieldCounts {
             let is_plain = path
                 .chars()
                 .all(|it| it.is_alphanumeric() || "._-[]@".contains(it));
-            let hint = match path.strip_prefix("value.").or(path.strip_prefix("$.")) {
+            let hint = match path.strip_prefix("$.") {
                 Some(rest) => format!("paths start inside the value, as in `{rest}`"),
+                None if ["key", "partition", "offset"].contains(&&**path) => {
+                    format!("for the record's {path}, use --{path}")
+                }
                 None if !is_plain => OPERATORS.to_owned(),
                 None if names.is_empty() => "the values have no named fields".to_owned(),
                 None => format!("top-level fields include {}", joined(names, ", ")),

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, IsTerminal as _};
+use std::time::Duration;
 
 use anyhow::Context as _;
 use clap::{Args, Subcommand};
@@ -11,6 +12,7 @@ use gracchus_terminal::output::{self, Format, dash};
 use gracchus_terminal::times::Moment;
 use model::counted;
 use serde_json::json;
+use views::groups::ages::Ages;
 use views::groups::reset::{Target, of_group};
 use views::groups::share::Keeping;
 use views::groups::{self, find, streams};
@@ -18,6 +20,8 @@ use views::{Group, GroupPartition};
 
 use crate::connect::ClusterArgs;
 use crate::reset;
+
+const AGES_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Debug, Subcommand)]
 pub enum GroupCommand {
@@ -42,6 +46,10 @@ pub struct ListArgs {
     /// Only groups of this type; repeatable
     #[arg(long = "type", value_name = "TYPE", ignore_case = true, value_parser = ["classic", "consumer", "share", "streams"])]
     types: Vec<String>,
+    /// Also show the age of the oldest unread record; needs Read on the topics
+    #[arg(long)]
+    time_lag: bool,
+
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -51,6 +59,9 @@ pub struct DescribeArgs {
     /// Group ids
     #[arg(required = true)]
     groups: Vec<String>,
+    /// Also show the age of the oldest unread record; needs Read on the topics
+    #[arg(long)]
+    time_lag: bool,
     #[command(flatten)]
     cluster: ClusterArgs,
 }
@@ -126,9 +137,36 @@ async fn list(args: ListArgs) -> anyhow::Result<()> {
     if groups.is_empty() && args.cluster.output == Format::Table {
         return output::line("no groups found; `gracchus consume TOPIC --group NAME` creates one");
     }
-    let rows = groups::rows(&client, &groups).await?;
-    let columns = ["group", "type", "state", "lag"];
-    output::listed(args.cluster.output, &columns, output::values(&rows))
+    let mut rows = groups::rows(&client, &groups).await?;
+    let mut columns = vec!["group", "type", "state", "lag"];
+    if args.time_lag {
+        Ages::default()
+            .add_to_rows(&client, &mut rows, AGES_TIMEOUT)
+            .await;
+        columns.push("age as TIME LAG");
+    }
+    rows.iter()
+        .filter(|it| it.lag_is_partial)
+        .for_each(|it| warn_of_partial_lag(&it.group));
+    let mut values = output::values(&rows);
+    if args.cluster.output == Format::Table {
+        values
+            .iter_mut()
+            .zip(&rows)
+            .for_each(|(value, row)| value["age"] = age(row.lag_ms).into());
+    }
+    output::listed(args.cluster.output, &columns, values)
+}
+
+fn warn_of_partial_lag(group: &str) {
+    eprintln!(
+        "warning: the lag of group {} omits partitions that are offline",
+        output::harmless(group)
+    );
+}
+
+fn age(ms: Option<i64>) -> String {
+    dash(ms.map(|ms| format!("{:#}", jiff::SignedDuration::from_secs(ms / 1000))))
 }
 
 async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
@@ -138,8 +176,18 @@ async fn describe(args: DescribeArgs) -> anyhow::Result<()> {
     let mut failed = None;
     for id in &args.groups {
         match groups::describe(&client, id).await {
-            Ok((described, group)) => {
-                pages.push(page(&described, &group));
+            Ok((described, mut group)) => {
+                let mut text = page(&described, &group);
+                if args.time_lag {
+                    Ages::default()
+                        .add_to_group(&client, &mut group, AGES_TIMEOUT)
+                        .await;
+                    text += &format!("time lag: {}\n", age(group.lag_ms));
+                }
+                if group.lag_is_partial {
+                    warn_of_partial_lag(id);
+                }
+                pages.push(text);
                 values.push(json!(group));
             }
             // The others are shown all the same.

@@ -114,6 +114,7 @@ pub async fn run(args: ProduceArgs) -> anyhow::Result<()> {
         format: args.format(partitions),
         encoding,
         skip: args.skip_lines,
+        size_limit: config.max_request_size.min(config.buffer_memory),
     };
     let (file, progress) = match &args.resume {
         Some(path) => {
@@ -258,13 +259,19 @@ impl ProduceArgs {
 
     fn way(&self, topic: &Topic) -> Way {
         // The separator makes other records of the same lines.
-        let input = match (self.input, &self.key_separator) {
+        let mut input = match (self.input, &self.key_separator) {
             (Input::Json, _) => "json".to_owned(),
             (Input::JsonArray, _) => "json-array".to_owned(),
             (Input::Csv, _) => "csv".to_owned(),
             (Input::Text | Input::Raw, None) => "text".to_owned(),
             (Input::Text | Input::Raw, Some(separator)) => format!("text with keys before {separator:?}"),
         };
+        input.extend(
+            self.key_field
+                .iter()
+                .map(|path| format!(" with keys from {path:?}")),
+        );
+        input.extend(self.encoding.is_on().then_some(" with a schema"));
         Way {
             topic: self.topic.clone(),
             topic_id: topic.id.to_string(),

@@ -26,6 +26,7 @@ pub(crate) struct Records {
     pub(crate) format: LineFormat,
     pub(crate) encoding: Encoding,
     pub(crate) skip: u64,
+    pub(crate) size_limit: usize,
 }
 
 impl Records {
@@ -58,6 +59,13 @@ pub(crate) async fn check_file(
         number = entry.place.number();
         if number > records.skip {
             let checked = records.read(&entry).await?;
+            let (bytes, limit) = (checked.record.size(), records.size_limit);
+            anyhow::ensure!(
+                bytes <= limit,
+                "{}: {}",
+                entry.place,
+                ClientError::RecordTooLarge { bytes, limit }
+            );
             if let Some(kept) = kept {
                 let known = progress.has(&checked.origin, fingerprint(&entry.bytes));
                 known.map_err(|OtherInput| anyhow!("{}: {}", entry.place, kept.other_input()))?;

@@ -133,10 +133,12 @@ impl FromArgMatches for Choice {
             .max(matches.value_source("command_config"))
             .max(by_setting.then_some(ValueSource::CommandLine));
         let own = matches.value_source("profile");
-        match matches
-            .get_one::<String>("profile")
-            .filter(|name| !name.is_empty())
-        {
+        match matches.get_one::<String>("profile") {
+            // An unset variable in a script must not send it to the current profile's cluster.
+            Some(name) if name.is_empty() && own > other => Err(clap::Error::raw(
+                clap::error::ErrorKind::InvalidValue,
+                "--profile (GRACCHUS_PROFILE) is empty",
+            )),
             None if other.is_none() => Ok(Choice::Current),
             Some(name) if own > other => Ok(Choice::Named(name.clone())),
             Some(_) if own == other => Err(clap::Error::raw(

@@ -5,7 +5,7 @@ use console::messages::{Decoder, Filter as Expression};
 use regex::bytes::{Regex, RegexBuilder};
 use serde_json::Value;
 
-use super::filter_report::{FieldCounts, Seen};
+use super::filter_report::{FieldCounts, OPERATORS, Seen};
 use crate::json_path;
 use crate::schema::decoding::Message;
 
@@ -143,18 +143,13 @@ async fn expression(text: &str) -> Result<Option<Expression>, String> {
     if let Ok(expression) = Expression::new("", "", &format!("value.{text}")).await {
         return Ok(Some(expression));
     }
-    let hint = if error.contains("unknown variable") {
-        "; a field of the value is value.NAME"
-    } else {
-        ""
-    };
     match has_operator
         || ["value", "key", "headers", "has("]
             .iter()
             .any(|it| text.starts_with(it))
             && rest.is_empty()
     {
-        true => Err(format!("invalid filter `{text:.200}`: {error}{hint}")),
+        true => Err(format!("invalid filter `{text:.200}`: {error}; {OPERATORS}")),
         false => Ok(None),
     }
 }
@@ -189,7 +184,16 @@ impl Field {
             Step::Name(name) => Value::get(value, name),
             Step::Index(index) => value.get(index),
         };
-        let found = self.path.iter().try_fold(value, step)?;
+        // `value.total=5` mixes the two forms, and means what both do.
+        let path = match &self.path[..] {
+            [Step::Name(first), rest @ ..]
+                if first == "value" && !rest.is_empty() && value.get(first).is_none() =>
+            {
+                rest
+            }
+            whole => whole,
+        };
+        let found = path.iter().try_fold(value, step)?;
         counts.nested += u64::from(found.is_array() || found.is_object());
         let text = match found {
             Value::String(text) => text.clone(),
@@ -223,11 +227,11 @@ impl Filter {
 
     /// Whether every record passes.
     pub(crate) fn is_empty(&self) -> bool {
-        self.anywhere.is_none()
-            && self.key.is_none()
-            && self.headers.is_empty()
-            && self.fields.is_empty()
-            && self.expressions.is_empty()
+        self.anywhere.is_none() && self.key.is_none() && self.headers.is_empty() && !self.reads_fields()
+    }
+
+    pub(crate) fn reads_fields(&self) -> bool {
+        !self.fields.is_empty() || !self.expressions.is_empty()
     }
 
     /// Patterns search both the bytes and their decoded form.

@@ -6,6 +6,7 @@ use base64::prelude::BASE64_STANDARD;
 use bytes::Bytes;
 use client::ProducerRecord;
 use gracchus_terminal::output::{harmless, joined};
+use schemas::dynamic::read_json;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 use wire::records::RecordHeader;
@@ -44,6 +45,8 @@ pub(crate) struct Line {
     pub(crate) origin: Origin,
     /// Of the key and of the value.
     pub(crate) exported: [Exported; 2],
+    /// The JSON that `--key-field` has found, which tells `"1"` from `1`.
+    pub(crate) key_field: Option<Bytes>,
 }
 
 /// What an export says about a key or a value that has a schema.
@@ -65,6 +68,7 @@ impl LineFormat {
                 record: self.read_text(line)?,
                 origin: Origin::default(),
                 exported: Default::default(),
+                key_field: None,
             }
         };
         if let Some(path) = &self.key_field {
@@ -74,7 +78,7 @@ impl LineFormat {
         if self.partitions > 0 && !(0..self.partitions).contains(&partition) {
             return Err(format!(
                 "partition {}-{partition} does not exist (partition count: {}); --repartition ignores the \
-                 partitions in the input",
+                 partitions in the input, and `gracchus topic alter --partitions` adds more",
                 self.topic, self.partitions
             ));
         }
@@ -118,8 +122,7 @@ impl LineFormat {
             "key",
             "value",
         ];
-        let fields: Map<String, Value> =
-            serde_json::from_slice(line).map_err(|error| not_an_object(line, &error))?;
+        let fields = read_fields(line)?;
         if let Some(stranger) = fields
             .keys()
             .find(|name| !KNOWN.contains(&name.as_str()) && !is_about_schema(name))
@@ -156,10 +159,7 @@ impl LineFormat {
             }
             Some(_) => return Err("`headers` must be an array of objects with `key` and `value`".to_owned()),
         }
-        let ((key, of_key), (value, of_value)) = (
-            read_part("key", &fields, line)?,
-            read_part("value", &fields, line)?,
-        );
+        let ((key, of_key), (value, of_value)) = (read_part("key", &fields)?, read_part("value", &fields)?);
         let record = ProducerRecord {
             topic: self.topic.clone(),
             partition: self.partition.or(of_input.filter(|_| !self.repartitions)),
@@ -172,6 +172,7 @@ impl LineFormat {
             record,
             origin,
             exported: [of_key, of_value],
+            key_field: None,
         })
     }
 }
@@ -195,9 +196,24 @@ impl Line {
             ));
         };
         self.record.key = json_path::text(field.get()).map(|text| text.into_owned().into());
+        self.key_field = self.record.key.as_ref().map(|_| field.get().to_owned().into());
         self.exported[0] = Exported::default();
         Ok(())
     }
+}
+
+/// Decoded parts stay text: as a tree they could take a hundred times their size.
+fn read_fields(line: &[u8]) -> Result<Map<String, Value>, String> {
+    let members = json_path::members(line).map_err(|error| not_an_object(line, &error))?;
+    let fields = members
+        .into_iter()
+        .map(|(name, json)| match name.ends_with("_json") {
+            true => Ok((name, json.get().into())),
+            false => read_json(json.get().as_bytes())
+                .map_err(|error| format!("`{name:.60}`: {error}"))
+                .map(|value| (name, value)),
+        });
+    fields.collect()
 }
 
 fn is_about_schema(name: &str) -> bool {
@@ -209,11 +225,7 @@ fn is_about_schema(name: &str) -> bool {
 
 /// `gracchus consume` exports the bytes as NAME, beside NAME_json. The console exports the decoded text as NAME, and the bytes as
 /// NAME_base64 if encoding would not restore them.
-fn read_part(
-    name: &str,
-    fields: &Map<String, Value>,
-    line: &[u8],
-) -> Result<(Option<Bytes>, Exported), String> {
+fn read_part(name: &str, fields: &Map<String, Value>) -> Result<(Option<Bytes>, Exported), String> {
     let member = |suffix: &str| {
         fields
             .iter()
@@ -223,13 +235,7 @@ fn read_part(
     let schema_id = member("_schema_id")
         .map(|(key, id)| i32::deserialize(id).map_err(|_| format!("`{key}` must be an integer")))
         .transpose()?;
-    let json = member("_json").and_then(|(key, _)| {
-        Some(Bytes::from(
-            json_path::field(&json_path::members(line).ok()?, key)?
-                .get()
-                .to_owned(),
-        ))
-    });
+    let json = member("_json").and_then(|(_, text)| Some(Bytes::from(text.as_str()?.to_owned())));
     let is_encoded = bytes.as_ref().is_some_and(|it| it.starts_with(&[0]));
     Ok(match member("_base64") {
         _ if !fields.contains_key(name) => (json.clone(), Exported { json, schema_id }),

@@ -185,7 +185,17 @@ async fn all_names(client: &Client, with_internal: bool) -> Result<Vec<String>, 
 async fn list_command(args: ListArgs) -> anyhow::Result<()> {
     let client = args.cluster.connect.client().await?;
     let names = all_names(&client, args.internal).await?;
-    let topics = output::values(&topics::rows(&client, &names).await?);
+    let rows = topics::rows(&client, &names).await?;
+    let failing = Vec::from_iter(
+        rows.iter()
+            .filter(|it| it.offline + it.under_min_isr > 0)
+            .map(|it| it.topic.clone()),
+    );
+    if !failing.is_empty() {
+        let names = output::some_of(&failing, failing.len(), 10);
+        eprintln!("warning: partitions of {names} are offline or under min ISR; see `gracchus doctor`");
+    }
+    let topics = output::values(&rows);
     if topics.is_empty() && args.cluster.output == Format::Table {
         return output::line("no topics; create one with `gracchus topic create NAME`");
     }

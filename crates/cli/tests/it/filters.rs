@@ -42,7 +42,8 @@ fn an_empty_result_names_its_cause() {
         ("json --where total=>390", 1, "never matches `>390`", 0),
         ("json --where total=400&&status=PAID", 1, "read as one value", 0),
         ("json --where status:PAID", 1, "accepts PATH, PATH=TEXT", 0),
-        ("json --where value.status=PAID", 1, "as in `status`", 0),
+        ("json --where value.status=PAID", 0, "", 1),
+        ("json --where key=b", 1, "use --key", 0),
         ("json --where totl=1", 1, "fields include status, total", 0),
         (
             "json --where error",

@@ -1,11 +1,14 @@
 //! What this client may do, as the cluster sees it (KIP-430).
 
+use std::collections::BTreeMap;
+
 use model::acl::Operation;
 use wire::messages::describe_cluster::DescribeClusterRequest;
+use wire::messages::describe_groups::DescribeGroupsRequest;
 use wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 
 use super::Outcomes;
-use crate::client::Client;
+use crate::client::{Client, Use};
 use crate::error::{BrokerError, ClientError};
 
 impl Client {
@@ -25,6 +28,34 @@ impl Client {
             },
         )
         .await
+    }
+
+    /// Returns the operations that this client is authorized for on those groups whose coordinator reports them. Does not retry.
+    pub async fn group_operations(
+        &self,
+        groups: &[String],
+    ) -> Result<BTreeMap<String, Vec<Operation>>, ClientError> {
+        // Later versions return an error for a group that is not classic.
+        const ANY_TYPE: i16 = 5;
+        let (mut requests, mut found) = (BTreeMap::<i32, DescribeGroupsRequest>::new(), BTreeMap::new());
+        for group in groups {
+            let request = requests.entry(self.coordinator(group).await?.id).or_default();
+            request.groups.push(group.as_str().into());
+            request.include_authorized_operations = true;
+        }
+        for (broker, request) in requests {
+            let connection = self.to_broker(broker, Use::Groups).await?;
+            let version = connection.version::<DescribeGroupsRequest>()?.min(ANY_TYPE);
+            let response = connection
+                .call_at(&request, version, self.config().request_timeout)
+                .await?;
+            let reported = response
+                .groups
+                .into_iter()
+                .filter(|it| it.authorized_operations > 0);
+            found.extend(reported.map(|it| (it.group_id.to_string(), operations(it.authorized_operations))));
+        }
+        Ok(found)
     }
 
     /// Returns the operations that this client is authorized for on each topic.

@@ -24,6 +24,18 @@ pub struct ProducerRecord {
 }
 
 impl ProducerRecord {
+    /// Returns the size that counts against `max.request.size`.
+    pub fn size(&self) -> usize {
+        let headers = Vec::from_iter(self.headers.iter().map(RecordHeader::borrowed));
+        let view = RecordView {
+            key: self.key.as_deref(),
+            value: self.value.as_deref(),
+            headers: &headers,
+            ..RecordView::default()
+        };
+        view.size()
+    }
+
     /// Creates a record with only a value.
     pub fn new(topic: impl Into<String>, value: impl Into<Bytes>) -> ProducerRecord {
         ProducerRecord {

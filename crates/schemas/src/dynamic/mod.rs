@@ -175,20 +175,41 @@ impl Codec {
 
     /// Converts an object of strings, such as a CSV row, to the types of the fields with the same names. An empty string is
     /// null where the field allows that. `message` is as for [`Codec::encode`].
-    pub fn typed_row(&self, row: Value, message: Option<&str>) -> Value {
-        let Value::Object(cells) = row else { return row };
-        let typed = cells.into_iter().filter_map(|(name, cell)| {
+    pub fn typed_row(&self, row: &[u8], message: Option<&str>) -> Result<String, RegistryError> {
+        let Value::Object(cells) = read_json(row)? else {
+            return Err(briefly("a row must be an object".to_owned()));
+        };
+        let mut members = Vec::new();
+        for (name, cell) in cells {
             let column = match &self.0 {
                 Language::Avro(types) => types.column(&name),
                 Language::Json(rules) => rules.column(&name),
                 Language::Protobuf(file) => protobuf::column(file, message, &name),
             };
-            match (column, cell) {
-                (Some(column), Value::String(text)) => Some((name, column.value(text)?)),
-                (_, cell) => Some((name, cell)),
-            }
-        });
-        typed.collect()
+            let json = match (column, cell.as_str()) {
+                (Some(column), Some(text)) => column
+                    .json(text)
+                    .map_err(|error| briefly(format!("column `{name}`: {error}")))?,
+                _ => Some(cell.to_string()),
+            };
+            members.extend(json.map(|json| format!("{}:{json}", Value::from(name))));
+        }
+        Ok(format!("{{{}}}", members.join(",")))
+    }
+
+    /// Like [`Codec::encode`] in the plain style, from JSON text. It rounds no Avro decimal, and no number under a JSON Schema.
+    pub fn encode_text(&self, id: i32, json: &[u8], message: Option<&str>) -> Result<Vec<u8>, RegistryError> {
+        let mut value = read_json(json)?;
+        if let Language::Avro(_) = self.0
+            && let Some(exact) = str::from_utf8(json).ok().and_then(avro::numbers::wrapped)
+        {
+            value = read_json(exact.as_bytes())?;
+        }
+        let encoded = self.encode(id, &value, Style::Plain, message)?;
+        Ok(match self.0 {
+            Language::Json(_) => [&[0][..], &id.to_be_bytes(), &json::without_white_space(json)].concat(),
+            _ => encoded,
+        })
     }
 
     /// Returns the fully qualified message name of a Protobuf payload, which [`Codec::encode`] needs to

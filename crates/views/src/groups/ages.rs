@@ -4,19 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use client::{Bytes, Client, ClientError};
+use futures_util::future::join_all;
 use model::acl::Operation;
 use model::{TopicPartition, Uuid};
 use parking_lot::Mutex;
 use tokio::time::timeout;
 use wire::records::{BatchHeader, DecompressionLimit, batches};
 
+use crate::asking::within;
 use crate::{Group, GroupRow, partitions, topics};
 
 /// How long a page waits. What was fetched by then is kept, so the next refresh gets further.
-const PAGE_TIMEOUT: Duration = Duration::from_millis(500);
+pub const PAGE_TIMEOUT: Duration = Duration::from_millis(500);
 const CACHED_MAX: usize = 20_000;
-/// Enough for a few transaction markers and the header of the next batch. A broker sends the first batch of a response whole.
-const FETCH_BYTES: i32 = 512;
+/// A broker sends the first batch of a response whatever its size, and the others only if they fit in this.
+const FETCH_BYTES: i32 = 20 << 10;
 /// A batch whose timestamps are this close is not unpacked.
 const PRECISION_MS: u64 = 1000;
 const UNPACKED_MAX: DecompressionLimit = DecompressionLimit {
@@ -27,9 +29,9 @@ const UNPACKED_MAX: DecompressionLimit = DecompressionLimit {
 /// The next offset that a group will read in a partition.
 pub type Position = (TopicPartition, i64);
 
-/// The timestamps at offsets, by topic id and partition. Users share it; each one's ACLs are checked first.
+/// The timestamps at offsets, by topic id, partition and leader epoch. Users share it; each one's ACLs are checked first.
 #[derive(Debug, Default)]
-pub struct Ages(Mutex<BTreeMap<(Uuid, i32, i64), i64>>);
+pub struct Ages(Mutex<BTreeMap<(Uuid, i32, i32, i64), i64>>);
 
 /// What a fetch says about the first record at or after an offset.
 enum Next {
@@ -41,14 +43,14 @@ enum Next {
 /// A position whose timestamp is not known yet.
 struct Search<'a> {
     position: &'a Position,
-    key: (Uuid, i32, i64),
+    key: (Uuid, i32, i32, i64),
     offset: i64,
     end: i64,
 }
 
 impl Ages {
     /// Sets `lag_ms` of a group and its partitions.
-    pub async fn add_to_group(&self, client: &Client, group: &mut Group) {
+    pub async fn add_to_group(&self, client: &Client, group: &mut Group, limit: Duration) {
         let lagging = Vec::from_iter(group.partitions.iter_mut().filter(|it| it.lag.is_some()));
         let positions = lagging.iter().map(|it| {
             (
@@ -57,9 +59,7 @@ impl Ages {
             )
         });
         let positions = Vec::from_iter(positions);
-        let ages = self
-            .of(client, &positions.iter().cloned().collect(), PAGE_TIMEOUT)
-            .await;
+        let ages = self.of(client, &positions.iter().cloned().collect(), limit).await;
         for (partition, position) in lagging.into_iter().zip(&positions) {
             partition.lag_ms = ages.get(position).copied();
         }
@@ -67,21 +67,16 @@ impl Ages {
     }
 
     /// Sets `lag_ms` of groups that have their lag.
-    pub async fn add_to_rows(&self, client: &Client, rows: &mut [GroupRow]) -> Result<(), ClientError> {
-        let positions = positions(client, rows).await?;
+    pub async fn add_to_rows(&self, client: &Client, rows: &mut [GroupRow], limit: Duration) {
+        let positions = within(limit, positions(client, rows)).await.unwrap_or_default();
         let ages = self
-            .of(
-                client,
-                &positions.values().flatten().cloned().collect(),
-                PAGE_TIMEOUT,
-            )
+            .of(client, &positions.values().flatten().cloned().collect(), limit)
             .await;
         for row in rows {
             row.lag_ms = positions
                 .get(&row.group)
                 .map_or(row.lag.filter(|lag| *lag == 0), |it| oldest(&ages, it));
         }
-        Ok(())
     }
 
     /// The ages that can be found in time, in milliseconds; 0 where nothing is left to read.
@@ -121,7 +116,11 @@ impl Ages {
                 continue;
             };
             let offset = start.max(*offset);
-            let key = (topic.id, partition.partition, offset);
+            let epoch = topic
+                .partitions
+                .get(partition.partition.unsigned_abs() as usize)
+                .map_or(-1, |it| it.leader_epoch);
+            let key = (topic.id, partition.partition, epoch, offset);
             if offset >= end {
                 found.insert(position.clone(), i64::MAX);
             } else if !readable.contains(&*topic.name) {
@@ -137,11 +136,11 @@ impl Ages {
                 });
             }
         }
-        for (leader, mut searches) in by_leader {
-            while !searches.is_empty() {
-                self.fetch(client, leader, &mut searches, found).await?;
-            }
-        }
+        let found = &Mutex::new(found);
+        join_all(by_leader.into_iter().map(|(leader, mut searches)| async move {
+            while !searches.is_empty() && self.fetch(client, leader, &mut searches, found).await.is_ok() {}
+        }))
+        .await;
         Ok(())
     }
 
@@ -151,7 +150,7 @@ impl Ages {
         client: &Client,
         leader: i32,
         searches: &mut Vec<Search<'_>>,
-        found: &mut BTreeMap<Position, i64>,
+        found: &Mutex<&mut BTreeMap<Position, i64>>,
     ) -> Result<(), ClientError> {
         let offsets = BTreeMap::from_iter(
             searches
@@ -183,7 +182,7 @@ impl Ages {
                     at_ms
                 }
             };
-            found.insert(search.position.clone(), at_ms);
+            found.lock().insert(search.position.clone(), at_ms);
             false
         });
         Ok(())
@@ -199,7 +198,8 @@ fn next(bytes: &Bytes, offset: i64) -> Option<Next> {
     if header.attributes.is_control() || header.record_count == 0 {
         return after;
     }
-    if header.max_timestamp.abs_diff(header.base_timestamp) <= PRECISION_MS {
+    let has_gaps = header.record_count <= header.last_offset_delta;
+    if !has_gaps && header.max_timestamp.abs_diff(header.base_timestamp) <= PRECISION_MS {
         return Some(Next::Timestamp(header.max_timestamp));
     }
     for record in batches(bytes).next()?.ok()?.records(UNPACKED_MAX).ok()? {
@@ -243,6 +243,7 @@ async fn positions(
                 topic
                     .partitions
                     .iter()
+                    .filter(|it| it.leader.is_some())
                     .map(|it| TopicPartition::new(topic.name.clone(), it.index))
             });
             partitions

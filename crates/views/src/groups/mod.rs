@@ -9,8 +9,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use client::{Client, ClientError, CommittedOffset, GroupDescription, GroupMember, ListedGroup, OffsetSpec};
 use model::TopicPartition;
+use model::acl::Operation;
 
-use crate::asking::{in_time, kept, texts};
+use crate::asking::{MOMENT, in_time, kept, texts, within};
 use crate::{Group, GroupPartition, GroupRow, Member, Readers, TopicUse, partitions, topics};
 use share::Keeping;
 
@@ -30,7 +31,7 @@ pub fn row(group: &ListedGroup) -> GroupRow {
 
 /// Groups with their lags.
 pub async fn rows(client: &Client, groups: &[ListedGroup]) -> Result<Vec<GroupRow>, ClientError> {
-    let mut lags = lags(client, groups).await?;
+    let mut lags = measure(client, groups).await?;
     for group in groups.iter().filter(|group| group.group_type == "share") {
         let lag = client
             .share_offsets(&group.id)
@@ -38,12 +39,13 @@ pub async fn rows(client: &Client, groups: &[ListedGroup]) -> Result<Vec<GroupRo
             .ok()
             .as_ref()
             .and_then(share::lag);
-        lags.extend(lag.map(|lag| (group.id.clone(), lag)));
+        lags.extend(lag.map(|lag| (group.id.clone(), (lag, false))));
     }
     Ok(groups
         .iter()
         .map(|group| GroupRow {
-            lag: lags.get(&group.id).copied(),
+            lag: lags.get(&group.id).map(|it| it.0),
+            lag_is_partial: lags.get(&group.id).is_some_and(|it| it.1),
             ..row(group)
         })
         .collect())
@@ -59,6 +61,19 @@ pub async fn figures(client: &Client, names: &[String]) -> Result<Vec<GroupRow>,
         row.members = members_of(&described, row);
     }
     Ok(rows)
+}
+
+/// By group, the operations that pages would offer and the user lacks.
+pub async fn denied(client: &Client, groups: &[String]) -> BTreeMap<String, Vec<String>> {
+    let allowed = within(MOMENT, client.group_operations(groups))
+        .await
+        .unwrap_or_default();
+    let lacking = allowed.into_iter().map(|(group, allowed)| {
+        let mut offered = vec![Operation::Read, Operation::Delete, Operation::DescribeConfigs];
+        offered.retain(|it| !allowed.contains(it));
+        (group, crate::access::words(&offered))
+    });
+    lacking.collect()
 }
 
 fn members_of(described: &BTreeMap<String, GroupDescription>, row: &GroupRow) -> Option<usize> {
@@ -115,6 +130,7 @@ pub async fn uses(client: &Client, names: &[String]) -> Result<Vec<TopicUse>, Cl
     let mut groups = in_time(reading(client, &all)).await?;
     let latest = in_time(partitions::offsets(client, &all, OffsetSpec::MaxTimestamp)).await;
     let latest = latest.unwrap_or_default();
+    let deletable = topics::permitted(client, names, Operation::Delete).await?;
     let uses = described.iter().map(|topic| {
         let keys = topics::keys(topic);
         let times = keys
@@ -123,6 +139,7 @@ pub async fn uses(client: &Client, names: &[String]) -> Result<Vec<TopicUse>, Cl
         TopicUse {
             topic: topic.name.clone(),
             groups: groups.remove(&topic.name).unwrap_or_default(),
+            may_delete: deletable.contains(&topic.name),
             latest_ms: times.max().filter(|it| *it >= 0),
         }
     });
@@ -135,7 +152,13 @@ async fn reading(
     all: &[TopicPartition],
 ) -> Result<BTreeMap<String, Vec<GroupRow>>, ClientError> {
     let mut bounds: BTreeMap<&str, Vec<_>> = all.iter().map(|it| (&*it.topic, Vec::new())).collect();
-    for (partition, bound) in partitions::bounds(client, all).await? {
+    let known = partitions::bounds(client, all).await?;
+    let partial = BTreeSet::from_iter(
+        all.iter()
+            .filter(|it| !known.contains_key(it))
+            .map(|it| &*it.topic),
+    );
+    for (partition, bound) in known {
         if let Some(of_topic) = bounds.get_mut(&*partition.topic) {
             of_topic.push((partition, bound));
         }
@@ -163,6 +186,7 @@ async fn reading(
             };
             rows.entry(topic.to_owned()).or_default().push(GroupRow {
                 lag,
+                lag_is_partial: partial.contains(topic),
                 ..reader.row.clone()
             });
         }
@@ -220,6 +244,18 @@ pub(crate) async fn for_each_reader(
 /// of a partition without an offset, all there are. The ends of all partitions are asked for once, however many groups read
 /// them.
 pub async fn lags(client: &Client, groups: &[ListedGroup]) -> Result<BTreeMap<String, i64>, ClientError> {
+    Ok(measure(client, groups)
+        .await?
+        .into_iter()
+        .map(|(group, (lag, _))| (group, lag))
+        .collect())
+}
+
+/// Each lag, and whether a partition is missing from it.
+async fn measure(
+    client: &Client,
+    groups: &[ListedGroup],
+) -> Result<BTreeMap<String, (i64, bool)>, ClientError> {
     let ids: Vec<String> = groups.iter().map(|group| group.id.clone()).collect();
     let mut committed = client.committed_offsets_of(&ids).await?;
     let mut inputs = BTreeMap::new();
@@ -243,11 +279,14 @@ pub async fn lags(client: &Client, groups: &[ListedGroup]) -> Result<BTreeMap<St
     let bounds = partitions::bounds(client, &Vec::from_iter(BTreeSet::from_iter(unread.concat()))).await?;
     let held = |partition: &TopicPartition| bounds.get(partition).map(|(start, end)| end - start);
     let lags = committed.iter().zip(&unread).map(|((group, offsets), unread)| {
-        let lags = offsets
-            .iter()
-            .filter_map(lag)
-            .chain(unread.iter().filter_map(held));
-        (group.clone(), lags.fold(0, i64::saturating_add))
+        let lags = Vec::from_iter(offsets.iter().map(lag).chain(unread.iter().map(held)));
+        (
+            group.clone(),
+            (
+                lags.iter().flatten().copied().fold(0, i64::saturating_add),
+                lags.contains(&None),
+            ),
+        )
     });
     Ok(lags.collect())
 }
@@ -301,6 +340,7 @@ pub async fn describe(client: &Client, id: &str) -> Result<(GroupDescription, Gr
         Keeping::Committed => {
             let mut states = partition_states(client, &described).await?;
             add_unread(client, &mut states, inputs).await?;
+            group.lag_is_partial = states.iter().any(|it| it.end.is_none());
             states.iter().map(PartitionState::view).collect()
         }
     };

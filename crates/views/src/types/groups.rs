@@ -18,7 +18,7 @@ pub struct GroupRow {
     pub protocol_type: String,
     /// Records still to be read; null without offsets, and in the console's bare list.
     pub lag: Option<i64>,
-    /// The age of the oldest unread record. Only the console measures it.
+    /// The age of the oldest unread record. Measured on request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, ts(optional))]
     pub lag_ms: Option<i64>,
@@ -26,6 +26,14 @@ pub struct GroupRow {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, ts(optional))]
     pub lag_trend: Option<f64>,
+    /// Offline partitions are missing from the lag.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(test, ts(as = "Option<bool>", optional))]
+    pub lag_is_partial: bool,
+    /// Which of `read`, `delete` and `describe-configs` the console's user lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(test, ts(as = "Option<Vec<String>>", optional))]
+    pub denied: Vec<String>,
     /// Only among the console's figures.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, ts(optional))]
@@ -44,7 +52,7 @@ pub struct Group {
     pub assignor: String,
     pub coordinator: i32,
     pub lag: Option<i64>,
-    /// The age of the oldest unread record. Only the console measures it.
+    /// The age of the oldest unread record. Measured on request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, ts(optional))]
     pub lag_ms: Option<i64>,
@@ -52,6 +60,14 @@ pub struct Group {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, ts(optional))]
     pub lag_trend: Option<f64>,
+    /// Offline partitions are missing from the lag.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(test, ts(as = "Option<bool>", optional))]
+    pub lag_is_partial: bool,
+    /// Which of `read`, `delete` and `describe-configs` the console's user lacks.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(test, ts(as = "Option<Vec<String>>", optional))]
+    pub denied: Vec<String>,
     pub members: Vec<Member>,
     pub partitions: Vec<GroupPartition>,
     /// Of a streams group, by their ids.
@@ -111,7 +127,7 @@ pub struct GroupPartition {
     pub offset: Option<i64>,
     pub end: Option<i64>,
     pub lag: Option<i64>,
-    /// The age of the oldest unread record. Only the console measures it.
+    /// The age of the oldest unread record. Measured on request.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(test, ts(optional))]
     pub lag_ms: Option<i64>,

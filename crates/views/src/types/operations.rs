@@ -85,6 +85,8 @@ pub struct BrokerClient {
     pub host: String,
     pub software: Option<String>,
     pub connections: usize,
+    /// The broker has reached a limit, so topics or other clients may be missing.
+    pub truncated: bool,
     pub produced_bytes: u64,
     /// When it last produced to each topic.
     pub produced_ms: BTreeMap<String, i64>,

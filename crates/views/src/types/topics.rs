@@ -149,6 +149,9 @@ pub struct TopicUse {
     pub groups: Vec<GroupRow>,
     /// The largest timestamp of its records.
     pub latest_ms: Option<i64>,
+    /// Whether the user has Delete on it.
+    #[serde(default)]
+    pub may_delete: bool,
 }
 
 /// What has settings.

@@ -15,6 +15,8 @@ use super::RequestContext;
 
 const CLIENTS_MAX: usize = 2000;
 const TOPICS_MAX: usize = 200;
+/// The topics of all clients in one list.
+const LISTED_MAX: usize = 20_000;
 const NAME_CHARS_MAX: usize = 200;
 const RETENTION_MS: i64 = 3_600_000;
 
@@ -37,6 +39,8 @@ pub struct Activity {
     pub produced_bytes: u64,
     /// When it last produced to each topic.
     pub produced_ms: BTreeMap<Uuid, i64>,
+    /// In a list: whether a limit was reached, so that topics or other clients may be missing.
+    pub is_truncated: bool,
 }
 
 /// A connection's share in the activity of its client.
@@ -127,10 +131,23 @@ impl Clients {
 
     pub fn list(&self) -> Vec<(Identity, Activity)> {
         let clients = self.0.lock().clone();
-        clients
-            .into_iter()
-            .map(|(identity, activity)| (identity, activity.lock().clone()))
-            .collect()
+        let (is_full, mut room) = (clients.len() >= CLIENTS_MAX, LISTED_MAX);
+        let listed = clients.into_iter().map(|(identity, activity)| {
+            let activity = activity.lock();
+            let is_truncated = is_full || activity.produced_ms.len() >= TOPICS_MAX.min(room);
+            let produced_ms =
+                BTreeMap::from_iter(activity.produced_ms.iter().take(room).map(|(id, ms)| (*id, *ms)));
+            room -= produced_ms.len();
+            (
+                identity,
+                Activity {
+                    produced_ms,
+                    is_truncated,
+                    ..*activity
+                },
+            )
+        });
+        listed.collect()
     }
 }
 

@@ -18,6 +18,8 @@ const SHORTEST_MS: i64 = 1000;
 /// The window of a lag's trend, and its least span: about one auto-commit interval.
 const TREND_MS: i64 = 90_000;
 const TREND_SECONDS_MIN: f64 = 4.5;
+/// The window for a lag that rises and falls with infrequent commits.
+const LONG_TREND_MS: i64 = 300_000;
 /// With these, all samples together take 25 MB at most. What was looked at longest ago gives way.
 const USERS_MAX: usize = 16;
 const TRACKS_MAX: usize = 400;
@@ -46,6 +48,7 @@ impl Kind {
         let rows = views::groups::rows(client, &groups).await?;
         Ok(rows
             .into_iter()
+            .filter(|row| !row.lag_is_partial)
             .filter_map(|row| Some((row.group, row.lag?)))
             .collect())
     }
@@ -68,6 +71,22 @@ fn rate(before: Sample, after: Sample) -> Option<f64> {
     (ms > 0 && records >= 0).then(|| records as f64 * 1000.0 / ms as f64)
 }
 
+fn drops_after_a_rise(points: &[(f64, f64)]) -> Vec<f64> {
+    points
+        .windows(3)
+        .filter(|it| it[1].1 > it[0].1.max(it[2].1))
+        .map(|it| it[1].1 - it[2].1)
+        .collect()
+}
+
+/// By least squares: a lag drops at each commit, so two samples would mislead. The last point is at zero.
+fn slope(points: &[(f64, f64)]) -> Option<f64> {
+    let mean = points.iter().map(|(seconds, _)| seconds).sum::<f64>() / points.len() as f64;
+    let covariance: f64 = points.iter().map(|(seconds, lag)| (seconds - mean) * lag).sum();
+    let variance: f64 = points.iter().map(|(seconds, _)| (seconds - mean).powi(2)).sum();
+    (-points[0].0 >= TREND_SECONDS_MIN).then(|| covariance / variance)
+}
+
 impl Track {
     fn add(&mut self, sample: Sample) {
         let is_due = |last: Option<Sample>, pause: i64| last.is_none_or(|last| sample.0 - last.0 >= pause);
@@ -86,22 +105,32 @@ impl Track {
         }
     }
 
-    /// The change per second by least squares: a lag drops at each commit, so two samples would mislead.
+    /// The change per second of a lag.
     fn trend(&self) -> Option<f64> {
         let last = self.recent[1]?;
-        let earlier = self
-            .samples
-            .iter()
-            .filter(|it| (1..=TREND_MS).contains(&(last.0 - it.0)));
-        let points = Vec::from_iter(
-            earlier
-                .chain([&last])
-                .map(|it| ((it.0 - last.0) as f64 / 1000.0, it.1 as f64 - last.1 as f64)),
-        );
-        let mean = points.iter().map(|(seconds, _)| seconds).sum::<f64>() / points.len() as f64;
-        let covariance: f64 = points.iter().map(|(seconds, lag)| (seconds - mean) * lag).sum();
-        let variance: f64 = points.iter().map(|(seconds, _)| (seconds - mean).powi(2)).sum();
-        (-points[0].0 >= TREND_SECONDS_MIN).then(|| covariance / variance)
+        let [short, long] = [TREND_MS, LONG_TREND_MS].map(|window| {
+            let earlier = self
+                .samples
+                .iter()
+                .filter(|it| (1..=window).contains(&(last.0 - it.0)));
+            Vec::from_iter(
+                earlier
+                    .chain([&last])
+                    .map(|it| ((it.0 - last.0) as f64 / 1000.0, it.1 as f64 - last.1 as f64)),
+            )
+        });
+        let commits = drops_after_a_rise(&long);
+        if commits.len() < 2 || drops_after_a_rise(&short).is_empty() {
+            return slope(&short);
+        }
+        // Less change over the whole window than one commit makes is no trend.
+        slope(&long).map(|slope| {
+            if commits.iter().any(|it| *it > (slope * long[0].0).abs()) {
+                0.0
+            } else {
+                slope
+            }
+        })
     }
 
     fn history(&self, kind: Kind) -> History {
@@ -265,6 +294,15 @@ mod tests {
         );
         let falling = Vec::from_iter((2..40).map(|step| look(step * 5, 5000 - step * 100)));
         assert_eq!(falling.last(), Some(&Some(-20.0)));
+    }
+
+    #[test]
+    fn a_group_that_keeps_up_and_commits_once_a_minute_has_no_trend() {
+        let mut tracks = Tracks::default();
+        let trends = Vec::from_iter(
+            (0..120).map(|step| tracks.look(Kind::Group, "g", (step * 5000, step % 12 * 500))),
+        );
+        assert_eq!(trends[48..], [Some(0.0); 72]);
     }
 
     #[test]

@@ -28,6 +28,7 @@ use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use views::groups::ages::Ages;
+use views::groups::ages::PAGE_TIMEOUT;
 use views::{Basis, Change, Names, Owner, Plan};
 use web::{Costly, Permit, Refusal, User};
 
@@ -285,15 +286,18 @@ async fn group_figures(State(api): Shared, user: User, sent: Sent<Names>) -> Ans
     let names = names(&sent.0)?;
     let gathering = async {
         let mut rows = views::groups::figures(user.client(), &names).await?;
-        api.ages
-            .add_to_rows(user.client(), &mut rows)
-            .await
-            .map(|()| rows)
+        api.ages.add_to_rows(user.client(), &mut rows, PAGE_TIMEOUT).await;
+        let existing = Vec::from_iter(rows.iter().map(|row| row.group.clone()));
+        let mut denied = views::groups::denied(user.client(), &existing).await;
+        rows.iter_mut()
+            .for_each(|row| row.denied = denied.remove(&row.group).unwrap_or_default());
+        Ok(rows)
     };
     let mut rows = api.look(&user, gathering.boxed()).await?;
     for row in &mut rows {
         row.lag_trend = row
             .lag
+            .filter(|_| !row.lag_is_partial)
             .and_then(|lag| api.histories.note(&user, Kind::Group, &row.group, lag));
     }
     shown(rows)
@@ -303,12 +307,19 @@ async fn group(State(api): Shared, user: User, name: Name) -> Answer {
     let name = asked(name)?.name;
     let gathering = async {
         let (_, mut group) = views::groups::describe(user.client(), &name).await?;
-        api.ages.add_to_group(user.client(), &mut group).await;
+        api.ages
+            .add_to_group(user.client(), &mut group, PAGE_TIMEOUT)
+            .await;
+        group.denied = views::groups::denied(user.client(), std::slice::from_ref(&name))
+            .await
+            .remove(&name)
+            .unwrap_or_default();
         Ok(group)
     };
     let mut group = api.look(&user, gathering.boxed()).await?;
     group.lag_trend = group
         .lag
+        .filter(|_| !group.lag_is_partial)
         .and_then(|lag| api.histories.note(&user, Kind::Group, &name, lag));
     shown(group)
 }

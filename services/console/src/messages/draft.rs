@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD_NO_PAD;
 use client::{Bytes, ConsumerRecord, ProducerRecord, RecordHeader};
-use schemas::dynamic::{Codec, Style};
+use schemas::dynamic::Codec;
 use serde_json::Value;
 
 use super::masks::{Masks, STARS};
@@ -132,7 +132,7 @@ impl Encoder {
             Encoding::Null | Encoding::Same => return Ok(None),
             Encoding::Text => text.clone().into(),
             Encoding::Json => parsed(text).map(|_| text.clone().into())?,
-            Encoding::Schema => self.by_schema(input, &parsed(text)?)?,
+            Encoding::Schema => parsed(text).and_then(|_| self.by_schema(input, text))?,
             Encoding::Base64 => BASE64_STANDARD_NO_PAD
                 .decode(packed().trim_end_matches('='))
                 .map_err(|_| "invalid base64")?
@@ -156,13 +156,13 @@ impl Encoder {
         }))
     }
 
-    fn by_schema(&self, input: &Input, value: &Value) -> Result<Bytes, String> {
+    fn by_schema(&self, input: &Input, json: &str) -> Result<Bytes, String> {
         let (id, codec) = input
             .schema_id
             .and_then(|id| self.codecs.get_key_value(&id))
             .ok_or("a subject is required")?;
         let message = Some(input.message.as_str()).filter(|it| !it.is_empty());
-        let bytes = codec.encode(*id, value, Style::Plain, message);
+        let bytes = codec.encode_text(*id, json.as_bytes(), message);
         bytes
             .map(Bytes::from)
             .map_err(|error| format!("does not match schema {id}: {error}"))
@@ -190,7 +190,7 @@ impl Encoder {
             Encoding::Json => Ok(edited.to_string().into()),
             // The reason might quote what is masked.
             _ => self
-                .by_schema(input, &edited)
+                .by_schema(input, &edited.to_string())
                 .map_err(|_| "does not match the schema".to_owned()),
         }
     }

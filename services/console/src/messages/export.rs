@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use client::{Bytes, ConsumerRecord, IsolationLevel};
-use schemas::dynamic::Style;
+
 use serde_json::{Value, json};
 use text::csv::without_formulas;
 use web::{Costly, Permit, Refusal, User};
@@ -242,9 +242,9 @@ fn schema_members(name: &str, part: &Option<Part>) -> String {
         return String::new();
     };
     let mut members = format!(",\"{name}_schema_id\":{id}");
-    if let (Some(codec), Some(fields), Some(bytes)) = (&part.codec, &part.fields, &part.bytes)
+    if let (Some(codec), Some(bytes)) = (&part.codec, &part.bytes)
         && !codec
-            .encode(*id, fields, Style::Plain, None)
+            .encode_text(*id, part.text.as_bytes(), None)
             .is_ok_and(|it| it == *bytes)
     {
         members += &format!(",\"{name}_base64\":\"{}\"", BASE64_STANDARD.encode(bytes));

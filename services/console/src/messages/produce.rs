@@ -34,6 +34,9 @@ pub(super) async fn subjects(
     Json(names)
 }
 
+/// A command shows a single value up to this size as JSON too.
+const DECODED_BYTES: usize = 16 << 10;
+
 /// `POST ../produce/plan`
 pub(super) async fn plan(
     State(source): State<Source>,
@@ -49,10 +52,17 @@ pub(super) async fn plan(
         .original
         .as_ref()
         .map(|_| curl(&headers, &user, &path, json!(production)));
+    let first = production
+        .records
+        .first()
+        .filter(|it| it.value.encoding == Encoding::Schema && production.records.len() == 1);
+    let decoded = first
+        .filter(|it| it.value.text.len() < DECODED_BYTES)
+        .and_then(|it| serde_json::from_str(&it.value.text).ok());
     let (records, bytes) = prepare(&source, &user, &user.new_client(), &topic, production).await?;
     Ok(Json(WritePlan {
         bytes,
-        command: by_console.unwrap_or_else(|| command(&user, &topic, &records)),
+        command: by_console.unwrap_or_else(|| command(&user, &topic, &records, decoded.as_ref())),
         targets: vec![Tally {
             topic,
             records: records.len() as i64,
@@ -217,12 +227,14 @@ async fn latest_id(source: &Source, user: &User, subject: &str) -> Result<i32, R
     })
 }
 
-fn command(user: &User, topic: &str, records: &[ProducerRecord]) -> String {
+/// As in an export, `decoded` can be edited and then written with `--encode`.
+fn command(user: &User, topic: &str, records: &[ProducerRecord], decoded: Option<&Value>) -> String {
     let line = |record: &ProducerRecord| {
         let header = |it: &client::RecordHeader| json!({"key": written(Some(&it.key)), "value": written(it.value.as_deref())});
         let mut line = json!({
             "key": written(record.key.as_deref()),
             "value": written(record.value.as_deref()),
+            "value_json": decoded,
             "partition": record.partition,
             "headers": record.headers.iter().map(header).collect::<Value>(),
         });

@@ -77,7 +77,11 @@ fn free_bytes(rooms: impl IntoIterator<Item = Room>) -> Option<u64> {
 }
 
 async fn list(args: ClusterArgs) -> anyhow::Result<()> {
-    let look = Look::at(&args.connect.client().await?).await?;
+    let look = Look::at(&args.connect.client().await?).await.inspect_err(|error| {
+if views::is_denial(error) {
+eprintln!("note: this needs Describe on the cluster; `gracchus cluster info` lists the brokers without it");
+}
+})?;
     let sizes = look.facts.sizes();
     let (mut rows, mut all) = (Vec::new(), Vec::<Value>::new());
     for (node, broker) in look.nodes.iter().zip(&look.facts.brokers) {

@@ -120,11 +120,16 @@ fn report(health: &Health) -> String {
         report += &format!("  tiered storage is failing on {error}\n");
     }
     for (what, names) in partition_lists(health) {
+        let mut names = names.to_vec();
+        names.sort_by_key(|it| {
+            it.rsplit_once('-')
+                .is_some_and(|(topic, _)| views::topics::is_system(topic))
+        });
         if !names.is_empty() {
             report += &format!(
                 "  {} {what}: {}\n",
                 counted(names.len(), "partition"),
-                some_of(names)
+                some_of(&names)
             );
         }
     }

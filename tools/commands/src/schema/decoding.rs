@@ -9,7 +9,7 @@ use gracchus_terminal::output::harmless;
 use schemas::dynamic::{Codec, Style, schema_id};
 use schemas::{Registry, RegistryError};
 
-use super::locate::Locator;
+use super::locate::{Locator, NO_REGISTRY};
 use super::source::{NotFound, Selector};
 
 const CODEC_BYTES_MAX: usize = 256 << 20;
@@ -71,6 +71,8 @@ pub(crate) struct Decoding {
     /// Since when and why the registry is not asked.
     pause: Option<(Instant, String)>,
     failures: u64,
+    /// Why a registry that exists could not be asked.
+    outage: Option<String>,
 }
 
 impl Decoding {
@@ -84,6 +86,7 @@ impl Decoding {
             misses: 0,
             pause: None,
             failures: 0,
+            outage: None,
         }
     }
 
@@ -140,6 +143,9 @@ impl Decoding {
             Ok(codec) => self.codec_bytes += codec.weight(),
             Err(error) if is_about_id(error) && self.misses < MISSES_MAX => self.misses += 1,
             Err(error) => {
+                if !is_about_id(error) && error.to_string() != NO_REGISTRY {
+                    self.outage = Some(format!("{error:#}"));
+                }
                 self.registry = None;
                 return Err(self
                     .pause
@@ -176,12 +182,14 @@ impl Decoding {
         }
     }
 
-    pub(crate) fn report(&self) {
+    /// Returns why the output lacks what another run may have.
+    pub(crate) fn report(&self) -> Option<&str> {
         if self.failures > 1 {
             eprintln!(
                 "warning: {} keys or values were not decoded; --raw turns decoding off",
                 self.failures
             );
         }
+        self.outage.as_deref().filter(|_| self.failures > 0)
     }
 }

@@ -3,13 +3,12 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, ensure};
 use bytes::Bytes;
 use clap::Args;
 use client::Client;
-use schemas::dynamic::{Codec, Style, read_json};
-use schemas::{Registry, Version};
-use serde_json::Value;
+use schemas::dynamic::{Codec, Style, read_json, schema_id};
+use schemas::{Registry, SchemaType, Version};
 
 use super::locate::{Locator, RegistryArgs};
 use super::source::{NotFound, Selector};
@@ -54,6 +53,8 @@ pub(crate) struct Encoding {
     value: Option<i32>,
     message: Option<String>,
     input: Input,
+    /// Whether `--encode` has found no subject for keys.
+    lacks_key_subject: bool,
     has_advised: bool,
 }
 
@@ -74,6 +75,7 @@ impl EncodingArgs {
             value: None,
             message: self.message.clone(),
             input,
+            lacks_key_subject: false,
             has_advised: input == Input::Raw,
         };
         let latest = |part: &str| {
@@ -89,7 +91,13 @@ impl EncodingArgs {
                 loaded => Some(loaded?),
             };
         }
+        encoding.lacks_key_subject = self.encode && encoding.key.is_none();
         Ok(encoding)
+    }
+
+    /// Whether any flag asks for a schema.
+    pub(crate) fn is_on(&self) -> bool {
+        self.encode || self.value_schema.is_some() || self.key_schema.is_some()
     }
 }
 
@@ -111,9 +119,22 @@ impl Encoding {
             Box::pin(self.advise(line)).await;
         }
         let [key, value] = &line.exported;
-        self.part(Part::Key, &mut line.record.key, key)
-            .await
-            .context("key")?;
+        ensure!(
+            !self.lacks_key_subject || *key == Exported::default(),
+            "the exported key has a schema, but subject {}-key does not exist; register it, or use --key-schema",
+            line.record.topic
+        );
+        let typed = self
+            .key
+            .zip(line.key_field.as_ref())
+            .and_then(|(id, json)| self.codecs[&id].encode_text(id, json, None).ok());
+        match typed {
+            Some(encoded) => line.record.key = Some(encoded.into()),
+            None => self
+                .part(Part::Key, &mut line.record.key, key)
+                .await
+                .context("key")?,
+        }
         self.part(Part::Value, &mut line.record.value, value)
             .await
             .context("value")
@@ -135,26 +156,45 @@ impl Encoding {
         if !self.codecs.contains_key(&id) {
             Box::pin(self.load(&Selector::Id(id))).await?;
         }
-        let (codec, message) = (
-            &self.codecs[&id],
-            self.message.as_deref().filter(|_| part == Part::Value),
+        ensure!(
+            !text.starts_with(&[0]),
+            "it is already encoded; produce it without a schema, or export it again without --raw"
         );
-        let encode = |value: Value| codec.encode(id, &value, Style::Plain, message);
-        let encoded = read_json(text).and_then(|json| match self.input {
-            Input::Csv => encode(codec.typed_row(json, message)),
-            _ => encode(json),
-        });
-        // A string, as most keys are, needs no quotes.
-        let as_string = || {
-            encode(
-                str::from_utf8(text)
+        let (codec, mut message) = (
+            &self.codecs[&id],
+            self.message.clone().filter(|_| part == Part::Value),
+        );
+        // JSON names neither a union's branch nor a Protobuf message, so the exported bytes decide where they can.
+        if let Some((_, payload)) = bytes.as_deref().and_then(schema_id)
+            && message.is_none()
+            && codec.schema_type() != SchemaType::Json
+            && let Ok(original) = codec.decode(payload, Style::Plain)
+        {
+            if read_json(text).is_ok_and(|it| it == original) {
+                *bytes = Some([&[0][..], &id.to_be_bytes(), payload].concat().into());
+                return Ok(());
+            }
+            message = codec.message_name(payload);
+        }
+        let encode = |json: &[u8]| codec.encode_text(id, json, message.as_deref());
+        let encoded = match (part, self.input) {
+            (Part::Value, Input::Csv) => codec
+                .typed_row(text, message.as_deref())
+                .and_then(|row| encode(row.as_bytes())),
+            (Part::Value, Input::JsonArray) => encode(text),
+            // Outside JSON a string, as most keys are, needs no quotes.
+            _ => encode(text).or_else(|error| {
+                let bare = str::from_utf8(text)
                     .ok()
-                    .filter(|it| !it.starts_with(['\0', '{', '[']))?
-                    .into(),
-            )
-            .ok()
+                    .filter(|it| exported.json.is_none() && !it.starts_with(['{', '[']));
+                bare.and_then(|it| {
+                    codec
+                        .encode(id, &it.into(), Style::Plain, message.as_deref())
+                        .ok()
+                })
+                .ok_or(error)
+            }),
         };
-        let encoded = encoded.or_else(|error| as_string().ok_or(error));
         *bytes = Some(
             encoded
                 .map_err(|error| anyhow!("{error} (schema id {id})"))?

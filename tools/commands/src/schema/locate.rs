@@ -18,8 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 const SASL_INHERIT: &str = "SASL_INHERIT";
 /// What to do when there is no registry.
-pub const NO_REGISTRY: &str =
-    "the cluster serves no schema registry (schema.registry.listener); specify one with --registry URL";
+pub const NO_REGISTRY: &str = "no broker serves a schema registry to clients; set schema.registry.listener, or specify one with --registry URL";
 
 #[derive(Clone, Debug, Args)]
 pub struct RegistryArgs {

@@ -119,6 +119,7 @@ impl Watch {
                 host: identity.host.to_string(),
                 software: identity.software,
                 connections: activity.connections,
+                truncated: activity.is_truncated,
                 produced_bytes: activity.produced_bytes,
                 produced_ms: activity.produced_ms.into_iter().filter_map(named).collect(),
             });
@@ -127,6 +128,7 @@ impl Watch {
 
     /// Without events, which name topics.
     pub(super) fn report(&self) -> NodeReport {
+        let open_files = platform::current().open_descriptors().ok().map(|it| it as u64);
         let (disks, hour) = (self.inside.disks(), self.hour.lock());
         let series = |(name, read): &Line| Series {
             name: (*name).to_owned(),
@@ -147,7 +149,7 @@ impl Watch {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             started_ms: self.started_ms,
             now_ms: now_ms(),
-            open_files: platform::current().open_descriptors().ok().map(|it| it as u64),
+            open_files,
             open_files_max: getrlimit(Resource::Nofile).current,
             events: Vec::new(),
             times_ms: hour.samples().map(|it| it.at_ms).collect(),
@@ -214,7 +216,9 @@ fn of_dir(dir: &DirFacts) -> Facts {
 fn of_start(found: &Repairs) -> Facts {
     let left = match found.shutdown {
         Shutdown::Clean => "clean",
-        Shutdown::Unclean => "unclean, or none (first start)",
+        // A first start looks the same.
+        Shutdown::Unclean if found.logs == 0 && found.replayed_bytes == 0 => "nothing to recover",
+        Shutdown::Unclean => "unclean",
     };
     Facts {
         title: format!("Recovery of {}", found.dir.display()),

@@ -38,13 +38,19 @@ pub(super) fn scenario(shell: &Shell) {
             .out,
     )
     .unwrap();
+    shell.says("gracchus group describe finished --time-lag", 0, "time lag: 0s");
+    shell.says(
+        "gracchus group list --time-lag -o json",
+        0,
+        "\"lag\":1996,\"lag_ms\":",
+    );
     let stuck = found(&report, "stuck-groups");
     assert!(
         stuck.contains("stuck: hot-1 at offset 5") && !stuck.contains("finished"),
         "{report}"
     );
     assert!(
-        found(&report, "partition-skew").contains("hot-1 has 100 % of the records"),
+        found(&report, "small-partition-skew").contains("hot-1 has 100 % of the records"),
         "{report}"
     );
     assert!(

@@ -3,6 +3,7 @@
 
 mod apply;
 mod doctor;
+mod encoding;
 mod profiles;
 mod records;
 

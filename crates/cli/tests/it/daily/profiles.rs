@@ -46,6 +46,7 @@ fn a_flag_beats_a_variable_which_beats_the_current_profile() {
             2,
             "profile three does not exist",
         ),
+        ("gracchus topic list --profile ''", 2, "is empty"),
         ("gracchus profile add ../one -b $ONE", 2, "invalid profile name"),
         ("gracchus profile add one -b $TWO", 1, "already exists"),
         (

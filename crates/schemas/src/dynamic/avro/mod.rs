@@ -2,6 +2,7 @@
 //! not judged here.
 
 mod logical;
+pub(super) mod numbers;
 mod read;
 mod write;
 
@@ -9,7 +10,7 @@ use std::collections::HashMap;
 
 use serde_json::Value;
 
-use super::row::Column;
+use super::row::{Cells, Column};
 use super::{Budget, MEMBER_BYTES, NAME_BYTES_MAX, Resolved, json};
 use logical::Logical;
 pub(super) use read::decode;
@@ -75,15 +76,17 @@ impl Types {
             Shape::Union(branches) => branches,
             _ => std::slice::from_ref(place),
         };
-        let shapes = || branches.iter().map(|place| &self.all[*place].shape);
+        let types = || branches.iter().map(|place| &self.all[*place]);
+        let cells = types().filter_map(|it| match (&it.shape, it.logical) {
+            (Shape::Null, _) => None,
+            (Shape::String, _) | (Shape::Bytes, None) => Some(Cells::Text),
+            (Shape::Bytes | Shape::Fixed(_) | Shape::Enum(_), _) => Some(Cells::Token),
+            (Shape::Int | Shape::Long, Some(_)) => Some(Cells::Time),
+            _ => Some(Cells::Json),
+        });
         Some(Column {
-            is_text: shapes().any(|it| {
-                matches!(
-                    it,
-                    Shape::String | Shape::Bytes | Shape::Fixed(_) | Shape::Enum(_)
-                )
-            }),
-            is_nullable: shapes().any(|it| matches!(it, Shape::Null)),
+            cells: cells.min().unwrap_or(Cells::Json),
+            is_nullable: types().any(|it| matches!(it.shape, Shape::Null)),
         })
     }
 

@@ -7,7 +7,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use serde_json::{Map, Value};
 
-use super::{Field, Shape, Type, Types, widen};
+use super::logical::Logical;
+use super::{Field, Shape, Type, Types, numbers, widen};
 use crate::dynamic::{Budget, DEPTH_MAX, MEMBER_BYTES, Style, too_deep};
 use crate::formats::{read_long, write_long};
 
@@ -142,7 +143,10 @@ fn expected(of: &Type, form: Form) -> Misfit {
         (_, Some(logical)) if is_plain => logical.form(),
         (Shape::Bytes, _) if is_plain => "base64".to_owned(),
         (Shape::Fixed(size), _) if is_plain => format!("base64 of {size} bytes"),
-        (Shape::Enum(_), _) => format!("a symbol of `{}`", of.name),
+        (Shape::Enum(symbols), _) => {
+            let some = Vec::from_iter(symbols.iter().take(10).map(|it| format!("{it:.40}")));
+            format!("a symbol of `{}`, such as {}", of.name, some.join(", "))
+        }
         _ => format!("of type `{}`", of.name),
     };
     format!("must be {what}").into()
@@ -163,6 +167,9 @@ impl Writer<'_> {
         self.depth += 1;
         let outcome = match (&of.shape, value) {
             (Shape::Union(branches), _) => self.union(branches, value, form),
+            _ if numbers::digits(value).is_some() => self
+                .long_number(of, value, form)
+                .ok_or_else(|| expected(of, form)),
             (Shape::Record(fields), Value::Object(members)) => self.record(fields, members, form),
             (Shape::Array(of), Value::Array(items)) => {
                 self.block(*of, items.len(), items.iter().map(|item| (None, item)), form)
@@ -180,6 +187,14 @@ impl Writer<'_> {
             self.budget.spend(MEMBER_BYTES)?;
         }
         outcome
+    }
+
+    fn long_number(&mut self, of: &Type, wrapped: &Value, form: Form) -> Option<()> {
+        let digits = numbers::digits(wrapped)?;
+        match of.logical {
+            Some(Logical::Decimal { .. }) => self.scalar(of, &digits.into(), form),
+            _ => self.scalar(of, &Value::Number(digits.parse().ok()?), form),
+        }
     }
 
     fn scalar(&mut self, of: &Type, value: &Value, form: Form) -> Option<()> {

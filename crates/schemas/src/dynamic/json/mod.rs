@@ -9,7 +9,7 @@ use std::sync::{Arc, OnceLock};
 use jsonschema::{Draft, PatternOptions, Registry, Retrieve, Uri, Validator};
 use serde_json::{Map, Value};
 
-use super::row::Column;
+use super::row::{Cells, Column};
 use super::{Budget, MEMBER_BYTES, OBJECT_BYTES, Resolved, TEXT_BYTES_MAX, VALUE_BYTES, pattern};
 
 const BASE: &str = "json-schema:///";
@@ -105,6 +105,16 @@ pub(super) fn decode(bytes: &[u8]) -> Result<Value, String> {
     serde_json::from_slice(bytes).map_err(|error| format!("invalid JSON: {error}"))
 }
 
+pub(super) fn without_white_space(json: &[u8]) -> Vec<u8> {
+    let (mut is_string, mut is_escaped) = (false, false);
+    let kept = json.iter().copied().filter(|byte| {
+        is_string ^= *byte == b'"' && !is_escaped;
+        is_escaped = *byte == b'\\' && !is_escaped;
+        is_string || !byte.is_ascii_whitespace()
+    });
+    kept.collect()
+}
+
 impl Rules {
     /// How a column fills the property of its name, if the schema gives that a type.
     pub(super) fn column(&self, name: &str) -> Option<Column> {
@@ -120,9 +130,14 @@ impl Rules {
             types.flat_map(|it| it.as_array().map_or(std::slice::from_ref(it), Vec::as_slice)),
         );
         let has = |name: &str| types.iter().any(|it| *it == name);
-        (!types.is_empty()).then(|| Column {
-            is_text: has("string"),
-            is_nullable: has("null"),
+        let symbols = property["enum"].as_array().map_or(&[][..], Vec::as_slice);
+        (!types.is_empty() || !symbols.is_empty()).then(|| Column {
+            cells: if has("string") || symbols.iter().any(Value::is_string) {
+                Cells::Text
+            } else {
+                Cells::Json
+            },
+            is_nullable: has("null") || symbols.contains(&Value::Null),
         })
     }
 

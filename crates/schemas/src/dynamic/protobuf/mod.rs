@@ -16,7 +16,7 @@ use prost_reflect::{
 };
 use serde_json::Value;
 
-use super::row::Column;
+use super::row::{Cells, Column};
 use super::{Budget, DEPTH_MAX, too_deep};
 use crate::formats::read_long;
 use crate::protobuf::indexes_of;
@@ -146,7 +146,11 @@ pub(super) fn column(file: &FileDescriptor, message: Option<&str>, name: &str) -
         _ => false,
     };
     Some(Column {
-        is_text: is_text && !field.is_list(),
+        cells: if is_text && !field.is_list() {
+            Cells::Text
+        } else {
+            Cells::Json
+        },
         is_nullable: field.supports_presence(),
     })
 }

@@ -135,7 +135,7 @@ fn describe(node: &Node, context: &RequestContext, request: &Request, kind: i8) 
 
 /// What the sender may do to the cluster (KIP-430), if it may know.
 fn operations(rights: &Rights) -> i32 {
-    match rights.may(Operation::Describe, Resource::CLUSTER) {
+    match rights.could(Operation::Describe, Resource::CLUSTER) {
         true => rights.operations(Resource::CLUSTER),
         false => 0,
     }

@@ -278,10 +278,15 @@ fn order(left: &Value, right: &Value) -> Option<Ordering> {
         },
         (Value::String(left), Value::String(right)) => Some(left.cmp(right)),
         (Value::Bool(left), Value::Bool(right)) => Some(left.cmp(right)),
-        // Protobuf's JSON has its 64-bit numbers in quotes.
-        (Value::String(text), Value::Number(_)) if text.len() <= 40 => {
-            order(&Value::Number(text.parse().ok()?), right)
-        }
+        // Protobuf's JSON has its 64-bit numbers in quotes, and decoded timestamps are text.
+        (Value::String(text), Value::Number(_)) if text.len() <= 40 => order(
+            &text
+                .parse()
+                .map(Value::Number)
+                .ok()
+                .or_else(|| convert("timestamp", left))?,
+            right,
+        ),
         (Value::Number(_), Value::String(_)) => order(right, left).map(Ordering::reverse),
         _ => None,
     }

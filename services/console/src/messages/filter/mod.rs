@@ -25,6 +25,15 @@ pub struct Filter {
     program: Option<Program>,
 }
 
+/// `total > 100` is short for `value.total > 100`.
+fn parse(source: &str) -> Result<Program, String> {
+    let rest = source.trim_start_matches(|it: char| it.is_alphanumeric() || "_ ".contains(it));
+    Program::new(source).or_else(|error| match rest.starts_with(['<', '>', '=', '!']) {
+        true => Program::new(&format!("value.{source}")).map_err(|_| error),
+        false => Err(error),
+    })
+}
+
 impl Filter {
     /// Records with exactly this key as it is shown, this text anywhere in any case, and for which the expression is true.
     /// What is empty asks nothing. A mistake is refused with its line and column.
@@ -36,7 +45,7 @@ impl Filter {
         let mut program = None;
         if !expression.trim().is_empty() {
             let source = expression.to_owned();
-            let parsed = super::paced("", move || Program::new(&source)).await?;
+            let parsed = super::paced("", move || parse(&source)).await?;
             program = Some(parsed.map_err(Refusal::bad_request)?);
         }
         Ok(Filter {
