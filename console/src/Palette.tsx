@@ -3,12 +3,13 @@ import { type KeyboardEvent as Pressed, useEffect, useMemo, useState } from "rea
 import { useLocation } from "wouter";
 import { useGet } from "./api";
 import { groupAddress, subjectAddress, topicAddress } from "./links";
-import { useHasSql } from "./permissions";
+import { useHasSql, useMay } from "./permissions";
 import { PLACES } from "./places";
 import { Dialog } from "./ui";
 import { SELDOM, useView } from "./views";
 
 const MOST = 12;
+const FOR_OPERATORS = ["Security", "Users", "ACLs", "Quotas", "Quorum", "Disks", "Reassignments"];
 const PAGES = new Map([
   ...PLACES.map(({ name, href }) => [name, href] as const),
   ...["Users", "ACLs", "Quotas"].map((name) => [name, `/security?tab=${name.toLowerCase()}`] as const),
@@ -43,10 +44,11 @@ function useFound(text: string) {
   const topics = useView("/api/topics", undefined, SELDOM).data;
   const groups = useView("/api/groups", undefined, SELDOM).data;
   const subjects = useGet<string[]>("/registry/subjects").data;
-  const hasSql = useHasSql();
+  const [hasSql, isOperator] = [useHasSql(), useMay()("describe") !== false];
   return useMemo(() => {
+    const isOffered = (name: string) => (name === "SQL" ? hasSql : isOperator || !FOR_OPERATORS.includes(name));
     const sources: [string, Iterable<string> | undefined, (name: string) => string][] = [
-      ["page", [...PAGES.keys()].filter((name) => hasSql || name !== "SQL"), (name) => PAGES.get(name) ?? "/"],
+      ["page", [...PAGES.keys()].filter(isOffered), (name) => PAGES.get(name) ?? "/"],
       ["topic", topics?.topics, topicAddress],
       ["group", groups?.map((row) => row.group), groupAddress],
       ["subject", subjects, subjectAddress],
@@ -62,7 +64,7 @@ function useFound(text: string) {
       }
     }
     return ranks.flat().slice(0, MOST);
-  }, [text, topics, groups, subjects, hasSql]);
+  }, [text, topics, groups, subjects, hasSql, isOperator]);
 }
 
 function Choices({ onClose }: { onClose: () => void }) {

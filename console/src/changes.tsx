@@ -33,6 +33,10 @@ function show(proposal?: Proposal) {
   for (const listener of listeners) listener();
 }
 
+/** A typed number, times `scale`. The server converts one with a unit, and the plan comes back with the number. */
+export const quantity = (text: string, scale = 1): number =>
+  Number.isFinite(Number(text)) ? Number(text) * scale : (text as unknown as number);
+
 export const propose = (title: string, change: Proposal["change"], onDone?: () => void) =>
   show({ title, change, onDone });
 

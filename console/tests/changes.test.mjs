@@ -111,7 +111,7 @@ drive("a user gets a password and a quota", async (page) => {
   await look(page, "users");
   await tab(page, "Quotas");
   await press(page, "Create quota");
-  await fill(page, { User: user, "Produce rate (bytes/s)": "1048576" });
+  await fill(page, { User: user, "Produce rate (bytes/s)": "1MiB" });
   await apply(page);
   await row(page, user).getByText("1 MiB/s").waitFor();
   await look(page, "quotas");

@@ -128,7 +128,7 @@ drive(
     await cluster.run("perf produce heavy -n 1500 -s 100000");
     await page.goto("topics/heavy?tab=partitions");
     await press(page.getByRole("table"), "Reassign");
-    await fill(page, { Brokers: "1, 2, 3", "Throttle per broker (MiB/s)": "1" });
+    await fill(page, { Brokers: "1, 2, 3", "Throttle per broker (MiB/s)": "1024KiB" });
     assert.match(await apply(page), /per.second=1048576/);
     await page.getByText("· adding").first().waitFor();
     await page.goto("cluster?tab=reassignments");

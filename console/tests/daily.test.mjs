@@ -30,6 +30,8 @@ async function confirm(page, name) {
 drive("a form applies what can be undone, and nothing else", async (page) => {
   await page.goto(`topics/${await orders()}`);
   await page.getByTitle("Change retention.ms").click();
+  await fill(page, { Value: "1M" });
+  await dialog(page).getByText("invalid value for retention.ms").waitFor();
   await fill(page, { Value: "1 h" });
   await page.getByText("→ 3600000").waitFor();
   assert.equal(await page.getByRole("button", { name: "Apply now" }).count(), 0);

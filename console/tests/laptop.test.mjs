@@ -1,6 +1,6 @@
 // Messages, schemas and previews on a screen of 1280 by 720.
 import assert from "node:assert/strict";
-import { cluster, dialog, drive, look, onCluster, press, row } from "./drive.mjs";
+import { apply, cluster, dialog, drive, fill, look, onCluster, press, row } from "./drive.mjs";
 
 const decimal = { type: "bytes", logicalType: "decimal", precision: 9, scale: 2 };
 const FIELDS = [
@@ -49,12 +49,22 @@ drive("an open message shows 15 lines in schema order, and the list keeps its ti
   await look(page, "laptop-message-expanded");
 });
 
-drive("the command line produces the console's export again, byte for byte", async (page) => {
+drive("the command line and the console produce each other's exports, byte for byte", async (page) => {
   const exported = await (await page.request.get("/api/messages/payments/export")).text();
   assert.equal(exported.match(/value_base64/g).length, 1, "only the union is ambiguous");
   await cluster.run("produce restored -i json", exported);
   const records = async (topic) => (await cluster.consume(topic)).map((it) => ({ ...it, topic: "" }));
   assert.deepEqual(await records("restored"), await records("payments"));
+  const values = async (topic) => (await records(topic)).map((it) => it.value);
+  const exports = { "from-console": exported, "from-tool": await cluster.run("consume payments -e -o json") };
+  for (const [topic, text] of Object.entries(exports)) {
+    await cluster.run(`topic create ${topic} -p 1`);
+    await page.goto(`topics/${topic}`);
+    await press(page, "Produce");
+    await fill(page, { Value: text, Messages: "export" });
+    await apply(page);
+    assert.deepEqual(await values(topic), await values("payments"));
+  }
 });
 
 drive("the example of an Avro schema is valid, and its command names the cluster", async (page) => {
@@ -64,6 +74,7 @@ drive("the example of an Avro schema is valid, and its command names the cluster
   await look(page, "laptop-produce");
   await press(page, "Review");
   await page.getByText(`--bootstrap-server 127.0.0.1:${cluster.nodes[0].port}`).waitFor();
+  await page.getByText('"value_json":{').waitFor();
 });
 
 drive("a diff opens on its change, in colour", async (page) => {

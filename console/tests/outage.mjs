@@ -37,16 +37,21 @@ async function healthy(page) {
   await eventually(async () => assert.equal(await page.locator(".replica.marked").count(), 3));
   await look(page, "healthy-replicas");
   await follow(page, "Broker 2");
+  await page.getByText(/^produced ([5-9]|1[0-5])(\.\d+)?\/s/).waitFor();
+  await broker(page, "healthy");
+}
+
+async function broker(page, state) {
   await fact(page, "Rack", "zone-b");
   for (const [name, shown] of [
-    ["Traffic", page.getByText(/^produced ([5-9]|1[0-5])(\.\d+)?\/s/)],
+    ["Traffic", page.getByText(/^produced \d/)],
     ["Partitions", row(page, /^orders\dleaderBroker 2.*KiB/)],
     ["Disks", row(page, /data-2online/)],
     ["Clients", row(page, CLIENT).filter({ hasText: /User:ANONYMOUS127.0.0.1.*KiBorders$/ })],
   ]) {
     await tab(page, name);
-    await shown.waitFor();
-    await look(page, `healthy-broker-${name.toLowerCase()}`);
+    await shown.first().waitFor();
+    await look(page, `${state}-broker-${name.toLowerCase()}`);
   }
 }
 
@@ -103,6 +108,8 @@ async function outage(page) {
   await follow(incident, "Broker 3");
   await page.getByRole("alert").getByText("1 cannot be read or written").waitFor();
   await look(page, "outage-broker");
+  await page.goto("cluster/2");
+  await broker(page, "outage");
   await page.goto("cluster?tab=replicas");
   await page.getByRole("img", { name: /^Broker 3: 0 leader, 0 follower/ }).waitFor();
   await look(page, "outage-replicas");

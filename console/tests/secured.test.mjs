@@ -88,8 +88,12 @@ drive("who may read one topic sees no other, and changes nothing", async (page) 
   assert.equal(await page.getByRole("link", { name: "Security" }).count(), 0);
   await follow(page, "news");
   await row(page, "for all").waitFor();
-  assert.equal(await page.getByRole("button", { name: "Delete", exact: true }).count(), 0);
-  await press(page, "Produce");
+  assert.equal(await page.getByRole("button", { name: /^(Delete|Produce)$/ }).count(), 0);
+  await page.keyboard.press("Control+k");
+  await dialog(page).getByText("Brokers").waitFor();
+  assert.doesNotMatch(await dialog(page).textContent(), /Security|ACLs|Quorum/);
+  await page.keyboard.press("Escape");
+  await page.keyboard.press("n");
   await fill(page, { Value: "by bob" });
   await press(page, "Review");
   await page.getByText("requires Write on topic").waitFor();

@@ -25,11 +25,12 @@ type Task =
 interface Props {
   topic: string;
   isCompacted: boolean;
+  mayWrite: boolean;
 }
 
 export const Messages = (props: Props) => <OfTopic key={props.topic} {...props} />;
 
-function OfTopic({ topic, isCompacted }: Props) {
+function OfTopic({ topic, isCompacted, mayWrite }: Props) {
   const [view, change] = useView();
   const [round, setRound] = useState(0);
   const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
@@ -104,9 +105,11 @@ function OfTopic({ topic, isCompacted }: Props) {
           <button type="button" onClick={() => setTask({ kind: "redrive" })}>
             Redrive or copy
           </button>
-          <button type="button" className="primary" onClick={() => setTask({ kind: "produce" })}>
-            Produce
-          </button>
+          {mayWrite && (
+            <button type="button" className="primary" onClick={() => setTask({ kind: "produce" })}>
+              Produce
+            </button>
+          )}
         </div>
       </div>
       <Troubles feed={feed} />

@@ -11,7 +11,9 @@ type Line = {
   value_base64?: string;
 };
 
-const OF_SCHEMAS = ["key", "value"].flatMap((part) => ["schema_id", "json", "base64"].map((it) => `${part}_${it}`));
+const OF_SCHEMAS = ["key", "value"].flatMap((part) =>
+  ["schema_id", "json", "base64", "message"].map((it) => `${part}_${it}`),
+);
 
 /** An export has the bytes of a decoded key or value where encoding it would give others. A chosen subject overrides them. */
 export function exportedPart(line: Line, name: "key" | "value", encoding: string): Written {

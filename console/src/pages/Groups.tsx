@@ -104,6 +104,7 @@ function Groups({ groups }: { groups: GroupRow[] }) {
                 ...row,
                 members: row.members,
                 lag_ms,
+                lag_is_partial: !!lag_is_partial,
               }))
             }
           />

@@ -3,7 +3,7 @@ import { type ReactNode, useState } from "react";
 import { Link } from "wouter";
 import { query } from "../api";
 import type { Credential, Quota } from "../api/views";
-import { ChangeForm, type Closes, Opens, Proposes } from "../changes";
+import { ChangeForm, type Closes, Opens, Proposes, quantity } from "../changes";
 import { byteRate, rate } from "../format";
 import { type Column, Loaded, Page, Search, Select, Table, Tabs, TextField, buttons, numbers } from "../ui";
 import { SELDOM, useView } from "../views";
@@ -170,7 +170,7 @@ function SetQuota({ known, onClose }: Closes & { known?: Quota }) {
   const limits = LIMITS.filter(({ name }) => (name === "connection_creation_rate") === "ip" in entity);
   const values = limits
     .filter(({ name }) => text(name) || known?.values[name] != null)
-    .map(({ name }) => [name, text(name) ? Number(text(name)) : null]);
+    .map(({ name }) => [name, text(name) ? quantity(text(name)) : null]);
   return (
     <ChangeForm
       title={known ? `Quota for ${whose(known)}` : "Create quota"}
@@ -189,9 +189,7 @@ function SetQuota({ known, onClose }: Closes & { known?: Quota }) {
         <TextField
           key={name}
           label={`${title} (${unit})`}
-          type="number"
-          min={0}
-          step="any"
+          {...(unit === "bytes/s" ? { hint: "Or with a unit, such as 1MB" } : { type: "number", min: 0, step: "any" })}
           placeholder="No limit"
           {...field(name)}
         />

@@ -24,17 +24,8 @@ function readable(name: string, value: string | null): string | undefined {
   return name.endsWith(".ms") ? duration(n) : /\.bytes\b/.test(name) ? bytes(n) : undefined;
 }
 
-const TIMES: Record<string, number> = { ms: 1, s: 1000, m: 60_000, min: 60_000, h: 3_600_000, d: 86_400_000 };
-const SIZES: Record<string, number> = { b: 1, kib: 2 ** 10, mib: 2 ** 20, gib: 2 ** 30, tib: 2 ** 40 };
-
-const unitsOf = (name: string) => (name.endsWith(".ms") ? TIMES : /\.bytes\b/.test(name) ? SIZES : undefined);
-
-/** `7 d` of `retention.ms` as `604800000`. Anything else stays as it was typed. */
-function exact(name: string, typed: string): string {
-  const [, number, unit = ""] = /^\s*(\d+(?:\.\d+)?)\s*([a-z]+)\s*$/i.exec(typed) ?? [];
-  const n = Math.round(Number(number) * (unitsOf(name)?.[unit.toLowerCase()] ?? NaN));
-  return Number.isSafeInteger(n) ? String(n) : typed;
-}
+const exampleOf = (name: string) =>
+  name.endsWith(".ms") ? "12h" : /\.bytes\b|\.throttled\.rate$/.test(name) && "50MB";
 
 function Value({ of: { name, value, secret } }: { of: Setting }) {
   if (secret) return <Badge>sensitive</Badge>;
@@ -122,16 +113,14 @@ function List({ owner, settings }: { owner: Owner; settings: Setting[] }) {
 function Edit({ owner, setting, onClose }: Closes & { owner: Owner; setting: Setting }) {
   const { name, does, takes, layers, read_only, secret } = setting;
   const [value, setValue] = useState(setting.value ?? "");
-  const units = unitsOf(name);
+  const example = exampleOf(name);
   const hint = read_only
     ? "Read-only: set it in the node's properties file and restart the node"
-    : [readable(name, value), takes, units && `or with a unit, such as ${units === TIMES ? "12 h" : "5 GiB"}`]
-        .filter(Boolean)
-        .join(" · ");
+    : [readable(name, value), takes, example && `or with a unit, such as ${example}`].filter(Boolean).join(" · ");
   return (
     <ChangeForm
       title={name}
-      change={read_only ? null : { kind: "alter_settings", owner, settings: { [name]: exact(name, value) } }}
+      change={read_only ? null : { kind: "alter_settings", owner, settings: { [name]: value } }}
       onClose={onClose}
     >
       {does && <p>{does}</p>}

@@ -37,7 +37,9 @@ export function TopicPage({ name }: { name: string }) {
             <Offline topic={view.topic} />
             <Tabs
               tabs={{
-                Messages: <Messages topic={name} isCompacted={isCompacted(view.topic)} />,
+                Messages: (
+                  <Messages topic={name} mayWrite={allows(view, "write")} isCompacted={isCompacted(view.topic)} />
+                ),
                 Partitions: <Partitions view={view} />,
                 Consumers: <Readers name={name} />,
                 Producers: (

@@ -2,7 +2,7 @@
 import { useState } from "react";
 import { useLocation } from "wouter";
 import type { Change, Partition, Topic } from "../api/views";
-import { ChangeForm, type Closes } from "../changes";
+import { ChangeForm, type Closes, quantity } from "../changes";
 import { topicAddress } from "../links";
 import { Checkbox, Failure, Select, TextArea, TextField } from "../ui";
 import { useView } from "../views";
@@ -127,11 +127,17 @@ export function AddPartitions({ topic: { topic, partitions }, onClose }: Of) {
 
 function useThrottle() {
   const [text, setText] = useState("");
-  const hint = "Leave empty for automatic throttling";
+  const hint = "Or with a unit, such as 500KB. Leave empty for automatic throttling";
   const field = (
-    <TextField label="Throttle per broker (MiB/s)" {...POSITIVE} hint={hint} value={text} onChange={setText} />
+    <TextField
+      label="Throttle per broker (MiB/s)"
+      pattern="[1-9]\d*|[\d.]+ ?[a-zA-Z\/]+"
+      hint={hint}
+      value={text}
+      onChange={setText}
+    />
   );
-  return { field, throttle: text ? Number(text) * 2 ** 20 : undefined };
+  return { field, throttle: text ? quantity(text, 2 ** 20) : undefined };
 }
 
 /** Also the way to another replication factor. */

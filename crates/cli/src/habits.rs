@@ -1,7 +1,7 @@
 //! Kafka's scripts name a topic with `--topic` and a group with `--group`. Commands that take these as their first argument accept the flags too.
 
 /// A command, and the flag that stands for its first argument.
-const FLAGS: [(&[&str], &str); 15] = [
+const FLAGS: [(&[&str], &str); 19] = [
     (&["consume"], "--topic"),
     (&["produce"], "--topic"),
     (&["topic", "create"], "--topic"),
@@ -9,6 +9,10 @@ const FLAGS: [(&[&str], &str); 15] = [
     (&["topic", "alter"], "--topic"),
     (&["topic", "delete"], "--topic"),
     (&["topic", "restore"], "--topic"),
+    (&["records", "delete"], "--topic"),
+    (&["partition", "elect"], "--topic"),
+    (&["partition", "move"], "--topic"),
+    (&["partition", "verify"], "--topic"),
     (&["perf", "produce"], "--topic"),
     (&["perf", "consume"], "--topic"),
     (&["perf", "latency"], "--topic"),

@@ -569,9 +569,12 @@ impl Client {
         read: impl Fn(R::Response) -> Result<T, BrokerError>,
     ) -> Result<T, ClientError> {
         self.retry(what, || async {
-            let connection = self
-                .to_address(self.to_controller().await?.address(), Use::Forwarded)
-                .await?;
+            // Every broker of a cluster with a quorum forwards, and the one that is named as controller may be paused.
+            let via = match R::API_KEY == wire::ApiKey::DescribeQuorum && !self.asks_controllers() {
+                true => self.to_any().await?,
+                false => self.to_controller().await?,
+            };
+            let connection = self.to_address(via.address(), Use::Forwarded).await?;
             let response = connection.call(request, self.config().request_timeout).await?;
             read(response).map_err(|error| ClientError::broker(what, error))
         })

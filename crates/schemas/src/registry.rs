@@ -163,8 +163,30 @@ impl Registry {
     ) -> Result<Option<Compatibility>, RegistryError> {
         match self.ask("GET", config_path(Some(subject)), None).await {
             Err(error) if error.is_not_found() => Ok(None),
-            response => Call::field(&response?, "compatibilityLevel"),
+            response => Ok(Call::field(&response?, "compatibilityLevel").ok()),
         }
+    }
+
+    /// Lists what is configured for a subject besides its compatibility level, such as `normalize`.
+    pub async fn other_config_keys(&self, subject: &str) -> Result<Vec<String>, RegistryError> {
+        let config: serde_json::Map<String, Value> =
+            match self.ask("GET", config_path(Some(subject)), None).await {
+                Err(error) if error.is_not_found() => return Ok(Vec::new()),
+                response => response?,
+            };
+        Ok(config
+            .into_iter()
+            .map(|(key, _)| key)
+            .filter(|key| key != "compatibilityLevel")
+            .collect())
+    }
+
+    /// Returns whether the latest version of a subject has metadata or rules, which [`Schema`] omits.
+    pub async fn has_data_contract(&self, subject: &str) -> Result<bool, RegistryError> {
+        let latest: Value = self
+            .ask("GET", format!("{}/versions/latest", subject_path(subject)), None)
+            .await?;
+        Ok(latest["metadata"].is_object() || latest["ruleSet"].is_object())
     }
 
     /// Lists all subjects.

@@ -70,11 +70,7 @@ impl Health {
                 .extend(errors.map(|error| format!("broker {broker}: {error}")));
             health.note_answer(broker, answer.map(|it| Ok(it?.log_dirs)));
         }
-        // A query that went to a silent broker says nothing about the quorum.
-        let is_unknown = metadata
-            .controller
-            .is_some_and(|id| health.silent_brokers.contains(&id));
-        health.without_controller = is_led == Some(false) && !is_unknown;
+        health.without_controller = is_led == Some(false);
         health.note_unlisted(cluster, &topics);
         health.well = health.is_well();
         Ok(health)

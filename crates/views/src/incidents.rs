@@ -181,7 +181,7 @@ fn incident(health: &Health, cause: Cause, impacts: Impacts<'_>) -> Incident {
         ),
         Cause::NoLeader => (
             "No online replica is eligible to lead some partitions".to_owned(),
-            "`gracchus topic describe` shows their eligible leaders. An unclean election restores service, but may lose records.",
+            "Start one of their eligible leader replicas (ELR). An unclean election restores service, but may lose records.",
             Vec::new(),
         ),
     };

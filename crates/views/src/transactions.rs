@@ -118,10 +118,11 @@ pub async fn hanging_at(
     let producer = open_at(client, partition, offset).await?.ok_or_else(absent)?;
     let known = transactions_of(client, std::slice::from_ref(&producer)).await?;
     if let Some(known) = known.iter().find(|known| producer.is_in(known)) {
-        let id = known.id.replace(char::is_control, "\u{fffd}");
+        let id = crate::quoted(&known.id.replace(char::is_control, "\u{fffd}"));
+        let cluster = crate::bootstrap_option(client);
         return Err(refusal(format!(
             "the transaction is not hanging, and aborting it in one partition would break atomicity; \
-             use `gracchus txn abort {id}` to abort it in all partitions"
+             use `gracchus txn abort {id} {cluster}` to abort it in all partitions"
         )));
     }
     // It may have ended while its coordinator was asked, and a marker would hit the next.

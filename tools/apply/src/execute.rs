@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use anyhow::{Context as _, Result, anyhow, ensure};
 use client::{BrokerError, Client, CreateMode};
 use futures_util::future::join_all;
+use gracchus_commands::schema::source::subject_of;
 use gracchus_terminal::bar::{Bar, Unit};
 use gracchus_terminal::output::{self, Format, harmless};
 use model::acl::{Filter, Operation};
@@ -56,7 +57,8 @@ impl Executor<'_> {
                     self.send(batch, CreateMode::ValidateOnly, &mut Numbers::new())
                         .await?
                 }
-                Action::DeleteTopic(_) => {
+                // An administrator may have Delete on the cluster, which brokers do not report.
+                Action::DeleteTopic(_) if !allowed.contains(&Operation::Alter) => {
                     let operations = self
                         .client
                         .topic_operations(&Vec::from_iter(batch.iter().map(|it| it.name.clone())))
@@ -211,7 +213,7 @@ impl Executor<'_> {
             for (reference, known) in schema.references.iter_mut().zip(renumbered) {
                 reference.version = known
                     .or(numbers
-                        .get(&(reference.subject.clone(), reference.version))
+                        .get(&(subject_of(subject, reference), reference.version))
                         .copied())
                     .context("a reference is not registered")?;
             }

@@ -8,7 +8,7 @@ use client::{Client, ClientError, ConfigResource, ErrorCode};
 use gracchus_commands::connect::Connect;
 use gracchus_commands::schema::layout::indented;
 use gracchus_commands::schema::locate::RegistryArgs;
-use gracchus_commands::schema::source::name_of;
+use gracchus_commands::schema::source::{name_of, qualified, subject_of};
 use gracchus_terminal::output::{self, harmless};
 use schemas::{Compatibility, Registry, Version};
 use views::moves::{reassignments_if_told, serving};
@@ -219,7 +219,9 @@ async fn schemas(registry: &Registry) -> Result<Vec<Entry>> {
         for number in &numbers {
             versions.push(registry.version(&subject, Version::Number(*number)).await?.schema);
         }
-        if versions.len() > 1 && !admits(registry, level.unwrap_or(global), &versions).await? {
+        warn_of_omissions(registry, &subject).await?;
+        let full = Vec::from_iter(versions.iter().map(|it| qualified(&subject, it)));
+        if versions.len() > 1 && !admits(registry, level.unwrap_or(global), &full).await? {
             let last = level
                 .replace(Compatibility::None)
                 .map_or(DEFAULT_LEVEL.to_owned(), name_of);
@@ -231,10 +233,10 @@ async fn schemas(registry: &Registry) -> Result<Vec<Entry>> {
                 schema
                     .references
                     .iter()
-                    .map(|it| (it.subject.clone(), it.version))
+                    .map(|it| (subject_of(&subject, it), it.version))
                     .chain(previous.replace(key.clone())),
             );
-            waiting.insert(key, (needs, version(&subject, number, level.take(), &schema)));
+            waiting.insert(key, (needs, version(&subject, number, level, &schema)));
         }
     }
     let mut entries = Vec::new();
@@ -248,6 +250,26 @@ async fn schemas(registry: &Registry) -> Result<Vec<Entry>> {
         }
     }
     Ok([entries, levels].concat())
+}
+
+async fn warn_of_omissions(registry: &Registry, subject: &str) -> Result<()> {
+    let mut omitted = registry.other_config_keys(subject).await?;
+    omitted.extend(
+        registry
+            .has_data_contract(subject)
+            .await?
+            .then(|| "metadata and rules".to_owned()),
+    );
+    if !omitted.is_empty() {
+        eprintln!(
+            "warning: {}",
+            harmless(&format!(
+                "subject {subject} is exported without its {}",
+                omitted.join(", ")
+            ))
+        );
+    }
+    Ok(())
 }
 
 fn version(subject: &str, number: i32, level: Option<Compatibility>, schema: &schemas::Schema) -> Entry {

@@ -173,7 +173,11 @@ fn user(spec: &mut Spec, entry: &Node) -> Result<()> {
     declare(
         &mut spec.users,
         name.clone(),
-        User { mechanisms, password },
+        User {
+            mechanisms,
+            password,
+            secret: None,
+        },
         &entry.at,
         &format!("user {name}"),
     )

@@ -82,6 +82,8 @@ pub(crate) struct User {
     /// If empty: those that it has, or both for a new user.
     pub(crate) mechanisms: Vec<ScramMechanism>,
     pub(crate) password: Option<PasswordSource>,
+    /// The Secret that Strimzi has generated for it, if that has another name.
+    pub(crate) secret: Option<String>,
 }
 
 #[derive(Debug)]

@@ -9,8 +9,9 @@ use model::quantity::Unit;
 use views::moves::Reassignments;
 use views::settings::{entries, is_own};
 
-/// Keys that reassignments, drains and mirrors set. They are neither exported nor pruned.
-const OPERATIONAL: [&str; 6] = [
+/// Keys that reassignments, drains, migrations and mirrors set. They are neither exported nor pruned.
+const OPERATIONAL: [&str; 7] = [
+    "cordoned.log.dirs",
     "leader.replication.throttled.replicas",
     "follower.replication.throttled.replicas",
     "leader.replication.throttled.rate",
@@ -23,7 +24,7 @@ const OPERATIONAL: [&str; 6] = [
 pub(crate) type Overrides = BTreeMap<String, Option<String>>;
 
 pub(crate) fn is_operational(key: &str) -> bool {
-    OPERATIONAL.contains(&key)
+    OPERATIONAL.contains(&key) || key.starts_with("gracchus.move.")
 }
 
 /// By convention these belong to the cluster or a tool beside it. They are neither exported nor pruned.

@@ -81,7 +81,10 @@ fn is_managed(spec: &mut Spec, metadata: &Node) -> Result<bool> {
 /// Strimzi keeps a password that it has generated in a Secret with the user's name.
 pub(crate) fn use_own_secrets(spec: &mut Spec) {
     for (name, Declared(user, _)) in &mut spec.users {
-        let reference = (name.clone(), "password".to_owned());
+        let reference = (
+            user.secret.as_ref().unwrap_or(name).clone(),
+            "password".to_owned(),
+        );
         if spec.secrets.contains_key(&reference) {
             user.password.get_or_insert(PasswordSource::Secret(reference));
         }
@@ -123,7 +126,7 @@ fn user(spec: &mut Spec, resource: &Node) -> Result<()> {
             "scram-sha-512" => declare(
                 &mut spec.users,
                 user.clone(),
-                scram_user(authentication)?,
+                scram_user(authentication, resource.get("status"))?,
                 &resource.at,
                 &format!("user {user}"),
             )?,
@@ -168,7 +171,7 @@ fn user(spec: &mut Spec, resource: &Node) -> Result<()> {
     Ok(())
 }
 
-fn scram_user(authentication: &Node) -> Result<User> {
+fn scram_user(authentication: &Node, status: Option<&Node>) -> Result<User> {
     authentication.allow(&["type", "password"])?;
     let source = |password: &Node| {
         let reference = password.require("valueFrom")?.require("secretKeyRef")?;
@@ -178,6 +181,7 @@ fn scram_user(authentication: &Node) -> Result<User> {
         )))
     };
     Ok(User {
+        secret: status.map_or(Ok(None), |it| it.optional("secret", name))?,
         mechanisms: vec![ScramMechanism::Sha512],
         password: authentication.get("password").map(source).transpose()?,
     })

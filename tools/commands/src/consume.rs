@@ -73,7 +73,7 @@ pub struct ConsumeArgs {
     #[arg(short, long, value_name = "SECONDS", value_parser = units::seconds)]
     timeout: Option<f64>,
     /// Same as --timeout, in milliseconds
-    #[arg(long, hide = true, conflicts_with = "timeout")]
+    #[arg(long, hide = true, conflicts_with = "timeout", value_parser = units::amount::<u32>(units::Unit::Milliseconds, 0))]
     timeout_ms: Option<u32>,
     /// Exit at the current end of the partitions; starts at the earliest offset unless --offset is set
     #[arg(short = 'e', long, conflicts_with = "group")]
@@ -145,11 +145,11 @@ pub async fn run(mut args: ConsumeArgs) -> anyhow::Result<()> {
         if !fits && printer.filter.seen.records == 1 {
             args.warn_early(&printer.filter.seen);
         }
-        fits
+        printer.check().map(|()| fits)
     };
     // Before this a signal ends the process by itself: nothing is to be put in order yet.
     let stop = StopSignals::listen()?;
-    let outcome = read(&mut consumer, &limits, stop, write).await;
+    let outcome = try_read(&mut consumer, &limits, stop, write).await;
     close(consumer, &outcome).await?;
     let tally = outcome?;
     printer.finish()?;
@@ -369,8 +369,20 @@ impl ConsumeArgs {
 pub async fn read(
     consumer: &mut Consumer,
     limits: &Limits,
+    stop: StopSignals,
+    mut write: impl AsyncFnMut(&ConsumerRecord, &mut Vec<u8>) -> bool,
+) -> anyhow::Result<Tally> {
+    try_read(consumer, limits, stop, async |record, out| {
+        Ok(write(record, out).await)
+    })
+    .await
+}
+
+async fn try_read(
+    consumer: &mut Consumer,
+    limits: &Limits,
     mut stop: StopSignals,
-    write: impl AsyncFnMut(&ConsumerRecord, &mut Vec<u8>) -> bool,
+    write: impl AsyncFnMut(&ConsumerRecord, &mut Vec<u8>) -> anyhow::Result<bool>,
 ) -> anyhow::Result<Tally> {
     let mut tally = Tally {
         records: 0,
@@ -390,7 +402,7 @@ async fn read_to_limit(
     stop: &mut StopSignals,
     tally: &mut Tally,
     unwritten: &mut Vec<ConsumerRecord>,
-    mut write: impl AsyncFnMut(&ConsumerRecord, &mut Vec<u8>) -> bool,
+    mut write: impl AsyncFnMut(&ConsumerRecord, &mut Vec<u8>) -> anyhow::Result<bool>,
 ) -> anyhow::Result<Ended> {
     let mut out = Vec::new();
     let mut last = Instant::now();
@@ -418,13 +430,14 @@ async fn read_to_limit(
                 // A fetch does not stop at the end that was set.
                 let end = limits.ends.as_ref().and_then(|ends| ends.get(&record.partition));
                 written +=
-                    u64::from(end.is_none_or(|end| record.offset < *end) && write(record, &mut out).await);
+                    u64::from(end.is_none_or(|end| record.offset < *end) && write(record, &mut out).await?);
             }
+            anyhow::Ok(())
         };
         // Decoding may wait for a registry.
         tokio::select! {
             biased;
-            () = formatting => {}
+            formatted = formatting => formatted?,
             code = stop.stopped() => return Ok(Ended::Stopped(code)),
         }
         let stopped = match print(&mut out, stop).await? {

@@ -192,13 +192,20 @@ impl Printer {
         true
     }
 
+    /// Fails if a filter or a column needs what an unreachable registry has kept from being decoded.
+    pub(crate) fn check(&self) -> anyhow::Result<()> {
+        match self.decoding.outage() {
+            Some(cause) if self.filter.reads_fields() || matches!(self.layout, Layout::Csv(_)) => {
+                anyhow::bail!("the result is incomplete, because a record cannot be decoded: {cause}")
+            }
+            _ => Ok(()),
+        }
+    }
+
     pub(crate) fn finish(&mut self) -> anyhow::Result<()> {
         self.progress = None;
-        if let Some(cause) = self.decoding.report()
-            && (self.filter.reads_fields() || matches!(self.layout, Layout::Csv(_)))
-        {
-            anyhow::bail!("the result is incomplete, because some records could not be decoded: {cause}");
-        }
+        self.decoding.report();
+        self.check()?;
         let mut out = Vec::new();
         if let Layout::Csv(csv) = &mut self.layout {
             csv.finish(&mut out);

@@ -67,8 +67,11 @@ impl FieldCounts {
             let is_plain = path
                 .chars()
                 .all(|it| it.is_alphanumeric() || "._-[]@".contains(it));
-            let hint = match path.strip_prefix("$.") {
-                Some(rest) => format!("paths start inside the value, as in `{rest}`"),
+            let hint = match path.strip_prefix("value.").or(path.strip_prefix("$.")) {
+                Some(rest) => format!(
+                    "write `{rest}{}`, or a filter with `value.{rest} ==`",
+                    self.condition
+                ),
                 None if ["key", "partition", "offset"].contains(&&**path) => {
                     format!("for the record's {path}, use --{path}")
                 }

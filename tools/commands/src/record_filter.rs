@@ -184,16 +184,7 @@ impl Field {
             Step::Name(name) => Value::get(value, name),
             Step::Index(index) => value.get(index),
         };
-        // `value.total=5` mixes the two forms, and means what both do.
-        let path = match &self.path[..] {
-            [Step::Name(first), rest @ ..]
-                if first == "value" && !rest.is_empty() && value.get(first).is_none() =>
-            {
-                rest
-            }
-            whole => whole,
-        };
-        let found = path.iter().try_fold(value, step)?;
+        let found = self.path.iter().try_fold(value, step)?;
         counts.nested += u64::from(found.is_array() || found.is_object());
         let text = match found {
             Value::String(text) => text.clone(),

@@ -178,8 +178,16 @@ pub(crate) fn json(message: &Message<'_>, out: &mut Vec<u8>) -> io::Result<()> {
     member(br#","topic":"#, Some(partition.topic.as_bytes()), out)?;
     member(br#","value":"#, value.as_deref(), out)?;
     for (name, decoded) in [("key", &message.key), ("value", &message.value)] {
-        if let Some(Decoded { schema_id, json }) = decoded {
+        if let Some(Decoded {
+            schema_id,
+            json,
+            message,
+        }) = decoded
+        {
             write!(out, r#","{name}_schema_id":{schema_id},"{name}_json":{json}"#)?;
+            message
+                .iter()
+                .try_for_each(|it| write!(out, r#","{name}_message":"{it}""#))?;
         }
     }
     out.write_all(b"}\n")

@@ -56,6 +56,8 @@ pub(crate) struct Exported {
     pub(crate) json: Option<Bytes>,
     /// The schema that must encode it, because the export lacks its bytes.
     pub(crate) schema_id: Option<i32>,
+    /// Its Protobuf message.
+    pub(crate) message: Option<String>,
 }
 
 impl LineFormat {
@@ -219,7 +221,7 @@ fn read_fields(line: &[u8]) -> Result<Map<String, Value>, String> {
 fn is_about_schema(name: &str) -> bool {
     matches!(
         name.split_once('_'),
-        Some(("key" | "value", "json" | "schema_id" | "base64"))
+        Some(("key" | "value", "json" | "schema_id" | "base64" | "message"))
     )
 }
 
@@ -237,31 +239,24 @@ fn read_part(name: &str, fields: &Map<String, Value>) -> Result<(Option<Bytes>, 
         .transpose()?;
     let json = member("_json").and_then(|(_, text)| Some(Bytes::from(text.as_str()?.to_owned())));
     let is_encoded = bytes.as_ref().is_some_and(|it| it.starts_with(&[0]));
-    Ok(match member("_base64") {
-        _ if !fields.contains_key(name) => (json.clone(), Exported { json, schema_id }),
-        _ if bytes.is_none() => (None, Exported::default()),
-        Some((key, text)) => (
-            read_bytes(key, &json!({ "base64": text }))?,
-            Exported {
-                json: bytes,
-                schema_id: None,
-            },
-        ),
-        None if is_encoded => (
-            bytes,
-            Exported {
-                json,
-                schema_id: None,
-            },
-        ),
-        None => (
-            bytes,
-            Exported {
-                json: None,
-                schema_id,
-            },
-        ),
-    })
+    let (bytes, json, schema_id) = match member("_base64") {
+        _ if !fields.contains_key(name) => (json.clone(), json, schema_id),
+        _ if bytes.is_none() => return Ok(Default::default()),
+        Some((key, text)) => (read_bytes(key, &json!({ "base64": text }))?, bytes, None),
+        None if is_encoded => (bytes, json, None),
+        None => (bytes, None, schema_id),
+    };
+    let message = member("_message")
+        .and_then(|(_, it)| it.as_str())
+        .map(str::to_owned);
+    Ok((
+        bytes,
+        Exported {
+            json,
+            schema_id,
+            message,
+        },
+    ))
 }
 
 /// Why a line of JSON Lines is not an object.

@@ -198,7 +198,7 @@ const CHECKS: &[Check] = &[
         severity: Warning,
         summary: "The metadata quorum is fragile",
         advice: "Run three or five controllers, and keep all of them online; see `gracchus quorum \
-            status`.",
+            describe`.",
         find: quorum,
     },
     Check {

@@ -33,13 +33,11 @@ pub fn row(group: &ListedGroup) -> GroupRow {
 pub async fn rows(client: &Client, groups: &[ListedGroup]) -> Result<Vec<GroupRow>, ClientError> {
     let mut lags = measure(client, groups).await?;
     for group in groups.iter().filter(|group| group.group_type == "share") {
-        let lag = client
-            .share_offsets(&group.id)
-            .await
-            .ok()
-            .as_ref()
-            .and_then(share::lag);
-        lags.extend(lag.map(|lag| (group.id.clone(), (lag, false))));
+        let offsets = client.share_offsets(&group.id).await.unwrap_or_default();
+        let is_partial = offsets
+            .values()
+            .any(|it| it.start_offset.is_some() && it.lag.is_none());
+        lags.extend(share::lag(&offsets).map(|lag| (group.id.clone(), (lag, is_partial))));
     }
     Ok(groups
         .iter()
@@ -130,6 +128,8 @@ pub async fn uses(client: &Client, names: &[String]) -> Result<Vec<TopicUse>, Cl
     let mut groups = in_time(reading(client, &all)).await?;
     let latest = in_time(partitions::offsets(client, &all, OffsetSpec::MaxTimestamp)).await;
     let latest = latest.unwrap_or_default();
+    // Brokers do not report Delete on the cluster, which covers every topic.
+    let is_administrator = client.cluster_operations().await?.contains(&Operation::Alter);
     let deletable = topics::permitted(client, names, Operation::Delete).await?;
     let uses = described.iter().map(|topic| {
         let keys = topics::keys(topic);
@@ -139,7 +139,7 @@ pub async fn uses(client: &Client, names: &[String]) -> Result<Vec<TopicUse>, Cl
         TopicUse {
             topic: topic.name.clone(),
             groups: groups.remove(&topic.name).unwrap_or_default(),
-            may_delete: deletable.contains(&topic.name),
+            may_delete: is_administrator || deletable.contains(&topic.name),
             latest_ms: times.max().filter(|it| *it >= 0),
         }
     });
@@ -349,6 +349,11 @@ pub async fn describe(client: &Client, id: &str) -> Result<(GroupDescription, Gr
         .iter()
         .filter_map(|it| it.lag)
         .reduce(i64::saturating_add);
+    group.lag_is_partial |= group.lag.is_some()
+        && group
+            .partitions
+            .iter()
+            .any(|it| it.offset.is_some() && it.lag.is_none());
     Ok((described, group))
 }
 

@@ -313,6 +313,7 @@ mod tests {
         let address = listener.local_addr().unwrap();
         let config = NodeConfig::from_properties(testkit::settings(&[])).unwrap();
         let info = ConnectionInfo {
+            client: Default::default(),
             id: 1,
             peer: address,
             listener: Arc::new(ListenerInfo {

@@ -1,6 +1,7 @@
 //! A change as a request has it. A misspelt field must not be skipped: without `partitions`, a whole topic is emptied.
 
 use axum::http::StatusCode;
+use model::quantity::{Unit, config_value};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use views::{Basis, Change};
@@ -19,8 +20,12 @@ impl PlannedChange {
     /// Serde cannot deny unknown fields beside `flatten` or in a unit variant, so what was understood is compared with
     /// what was sent.
     pub(super) fn parse(json: &str) -> Result<PlannedChange, Refusal> {
-        let change: PlannedChange = web::json::parse("the change", json)?;
-        match misread("", &web::json::parse("the change", json)?, &json!(change)) {
+        let mut sent: Value = web::json::parse("the change", json)?;
+        let converted = convert_units(&mut sent)
+            .map_err(Refusal::bad_request)?
+            .then(|| sent.to_string());
+        let change: PlannedChange = web::json::parse("the change", converted.as_deref().unwrap_or(json))?;
+        match misread("", &sent, &json!(change)) {
             Some(reason) => Err(Refusal::new(
                 StatusCode::UNPROCESSABLE_ENTITY,
                 format!("cannot parse the change: {reason}"),
@@ -28,6 +33,31 @@ impl PlannedChange {
             None => Ok(change),
         }
     }
+}
+
+/// Configuration values, quotas and a throttle may be text with a unit, as on the command line. Returns whether any was.
+fn convert_units(change: &mut Value) -> Result<bool, String> {
+    let mut is_converted = false;
+    for (field, content) in change.as_object_mut().into_iter().flatten() {
+        let entries = match (&**field, content) {
+            ("settings" | "values", Value::Object(entries)) => Vec::from_iter(entries),
+            ("throttle", value) => vec![(field, value)],
+            _ => continue,
+        };
+        for (key, value) in entries {
+            let exact = match (&**field, value.as_str()) {
+                ("settings", Some(text)) => config_value(key, text).map(Value::from),
+                (_, Some(text)) if key == "throttle" || Unit::of_key(key).is_some() => {
+                    Unit::Bytes.parse(text).map(Value::from)
+                }
+                _ => continue,
+            };
+            let exact = exact.map_err(|error| format!("invalid value for {key:.200}: {error}"))?;
+            is_converted |= exact != *value;
+            *value = exact;
+        }
+    }
+    Ok(is_converted)
 }
 
 fn misread(path: &str, sent: &Value, understood: &Value) -> Option<String> {

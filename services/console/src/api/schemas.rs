@@ -10,6 +10,7 @@ use views::{Applied, Change, Plan, quoted};
 use web::{Refusal, User};
 
 use super::{Answer, Api, Sent, Shared};
+use crate::messages::curl_login;
 
 const LEVELS: [&str; 7] = [
     "NONE",
@@ -133,7 +134,7 @@ impl Call {
         Some(Call { method, path, body })
     }
 
-    fn curl(&self, api: &Api, query: &str) -> String {
+    fn curl(&self, api: &Api, user: &User, query: &str) -> String {
         let address = match &api.settings.registry_url {
             Some(url) => quoted(&format!("{}{}{query}", url.trim_end_matches('/'), self.path)),
             None => format!(
@@ -147,11 +148,16 @@ impl Call {
                 quoted(&it.to_string())
             )
         });
-        format!("curl -X {} {address}{}", self.method, body.unwrap_or_default())
+        format!(
+            "curl -X {} {address}{}{}",
+            self.method,
+            curl_login(user),
+            body.unwrap_or_default()
+        )
     }
 
     pub(super) async fn plan(&self, api: &Api, user: &User, change: Change) -> Result<Plan, Refusal> {
-        let mut plan = Plan::new(String::new(), self.curl(api, ""), change.clone());
+        let mut plan = Plan::new(String::new(), self.curl(api, user, ""), change.clone());
         match &change {
             Change::RegisterSchema { subject, .. } => {
                 self.plan_register(api, user, subject, &mut plan).await?
@@ -289,7 +295,7 @@ impl Call {
         };
         plan.is_destructive = true;
         if *permanent {
-            plan.command = format!("{}\n{}", plan.command, self.curl(api, "?permanent=true"));
+            plan.command = format!("{}\n{}", plan.command, self.curl(api, user, "?permanent=true"));
             plan.warnings
                 .push("records written with these schemas may become undecodable".to_owned());
         }

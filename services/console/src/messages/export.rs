@@ -248,6 +248,8 @@ fn schema_members(name: &str, part: &Option<Part>) -> String {
             .is_ok_and(|it| it == *bytes)
     {
         members += &format!(",\"{name}_base64\":\"{}\"", BASE64_STANDARD.encode(bytes));
+        let message = schemas::dynamic::schema_id(bytes).and_then(|(_, payload)| codec.message_name(payload));
+        members.extend(message.map(|it| format!(",\"{name}_message\":\"{it}\"")));
     }
     members
 }

@@ -35,6 +35,7 @@ pub(crate) use self::record::hex;
 pub use self::record::{Decoder, Header, Part, Record};
 pub use self::spans::{Bound, spans};
 pub use self::types::{Format, Span};
+pub(crate) use self::writer::curl_login;
 use crate::bounds::{Queues, count_answer};
 
 /// All that is under `/api/messages/`. `masks` are written as in `console.masks`.

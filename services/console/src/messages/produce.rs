@@ -58,6 +58,13 @@ pub(super) async fn plan(
         .filter(|it| it.value.encoding == Encoding::Schema && production.records.len() == 1);
     let decoded = first
         .filter(|it| it.value.text.len() < DECODED_BYTES)
+        // Parsing would round a longer number.
+        .filter(|it| {
+            it.value
+                .text
+                .split(|it: char| !it.is_ascii_digit() && it != '.')
+                .all(|digits| digits.len() < 16)
+        })
         .and_then(|it| serde_json::from_str(&it.value.text).ok());
     let (records, bytes) = prepare(&source, &user, &user.new_client(), &topic, production).await?;
     Ok(Json(WritePlan {

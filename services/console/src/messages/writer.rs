@@ -180,14 +180,18 @@ pub(super) fn curl(headers: &HeaderMap, user: &User, path: &str, mut body: Value
         || format!("http://{}", header(HOST).unwrap_or("localhost")),
         str::to_owned,
     );
-    let signed = if user.name() == "ANONYMOUS" {
-        String::new()
-    } else {
-        format!(" -u {}", quoted(user.name()))
-    };
+    let signed = curl_login(user);
     format!(
         "curl -N{signed} {} --json {}",
         quoted(&(site + path)),
         quoted(&printable(&body))
     )
+}
+
+/// The flag with which curl asks for the user's password.
+pub(crate) fn curl_login(user: &User) -> String {
+    match user.name() {
+        "ANONYMOUS" => String::new(),
+        name => format!(" -u {}", quoted(name)),
+    }
 }

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::{Result, anyhow, ensure};
 use gracchus_commands::schema::layout;
-use gracchus_commands::schema::source::{self, incompatibilities, name_of};
+use gracchus_commands::schema::source::{self, incompatibilities, name_of, qualified, subject_of};
 use registry::formats::Parsed;
 use schemas::dynamic::Resolved;
 use schemas::{Compatibility, Reference, Registry, Schema, Version};
@@ -88,22 +88,36 @@ impl Planner<'_> {
                 Err(error) => self.reject(at, format!("subject {name}: {error:#}")),
             }
         }
-        for (name, Declared(level, at)) in &self.spec.levels {
-            self.plan
-                .steps
-                .extend(subjects.subject(name).set_level(name, *level, at));
-        }
+        self.final_levels(&mut subjects).await?;
         let referenced = BTreeSet::from_iter(
             self.spec
                 .schemas
                 .iter()
-                .flat_map(|it| &it.0.schema.references)
-                .map(|it| &it.subject),
+                .flat_map(|it| qualified(&it.0.subject, &it.0.schema).references)
+                .map(|it| it.subject),
         );
         let (kept, undeclared) = existing.into_iter().partition(|it| {
             subjects.by_name.contains_key(it.as_str()) || referenced.contains(it) || self.keeps(&[it])
         });
         self.prune_subjects(registry, kept, undeclared).await
+    }
+
+    async fn final_levels(&mut self, subjects: &mut Subjects<'_>) -> Result<()> {
+        for (name, Declared(level, at)) in &self.spec.levels {
+            if level.is_none()
+                && subjects.subject(name).has_own_level
+                && let Some(key) = subjects.registry.other_config_keys(name).await?.first()
+            {
+                self.reject(
+                    at,
+                    format!("subject {name}: {DEFAULT_LEVEL} would also delete its `{key}`; name a level"),
+                );
+            }
+            self.plan
+                .steps
+                .extend(subjects.subject(name).set_level(name, *level, at));
+        }
+        Ok(())
     }
 
     async fn global_level(&mut self, registry: &Registry) -> Result<Option<Compatibility>> {
@@ -140,7 +154,11 @@ impl Planner<'_> {
                     .await?
                     .schema
                     .references;
-                kept.extend(references.iter().filter_map(|it| undeclared.take(&it.subject)));
+                kept.extend(
+                    references
+                        .iter()
+                        .filter_map(|it| undeclared.take(&subject_of(&name, it))),
+                );
             }
         }
         for name in undeclared {
@@ -179,9 +197,11 @@ impl Subjects<'_> {
         has_last_level: bool,
     ) -> Result<Vec<Step>> {
         let (name, mut steps) = (version.subject.as_str(), Vec::new());
-        let parsed = Parsed::new(&self.resolve(&version.schema).await?)
-            .map_err(|error| anyhow!("invalid schema: {error}"));
-        let found = match self.lookup(version).await {
+        let full = qualified(name, &version.schema);
+        let renumbered = Vec::from_iter(full.references.iter().map(|it| self.registered(it)));
+        let parsed =
+            Parsed::new(&self.resolve(&full).await?).map_err(|error| anyhow!("invalid schema: {error}"));
+        let found = match self.lookup(version, &renumbered).await {
             Err(error) => return Err(parsed.err().unwrap_or(error)),
             Ok(found) => found,
         };
@@ -200,7 +220,7 @@ impl Subjects<'_> {
         let (number, parsed) = (version.version.unwrap_or(next), parsed?);
         let schema = Schema {
             text: parsed.canonical(),
-            ..version.schema.clone()
+            ..full
         };
         let (verb, details) = match self.check(name, &parsed).await? {
             Some(latest) => (
@@ -215,12 +235,6 @@ impl Subjects<'_> {
                 vec![format!("type: {}", name_of(schema.schema_type))],
             ),
         };
-        let renumbered = version
-            .schema
-            .references
-            .iter()
-            .map(|it| self.registered(it))
-            .collect();
         let action = Action::Register {
             schema: version.schema.clone(),
             number,
@@ -251,13 +265,18 @@ impl Subjects<'_> {
         }
     }
 
-    async fn lookup(&self, version: &SchemaVersion) -> Result<Option<i32>> {
-        let references = version.schema.references.iter().map(|it| {
-            Some(Reference {
-                version: self.registered(it)?,
-                ..it.clone()
-            })
-        });
+    async fn lookup(&self, version: &SchemaVersion, renumbered: &[Option<i32>]) -> Result<Option<i32>> {
+        let references = version
+            .schema
+            .references
+            .iter()
+            .zip(renumbered)
+            .map(|(it, number)| {
+                Some(Reference {
+                    version: (*number)?,
+                    ..it.clone()
+                })
+            });
         let Some(references) = references.collect() else {
             return Ok(None);
         };
@@ -295,12 +314,14 @@ impl Subjects<'_> {
         let count = compatibility::depth(subject.level);
         let mut earlier = Vec::from_iter(subject.added.iter().rev().take(count).cloned());
         for number in subject.registered.iter().rev().take(count - earlier.len()) {
-            earlier.push(
-                self.registry
+            earlier.push(qualified(
+                name,
+                &self
+                    .registry
                     .version(name, Version::Number(*number))
                     .await?
                     .schema,
-            );
+            ));
         }
         for schema in &earlier {
             let Ok(old) = Parsed::stored(&self.resolve(schema).await?) else {

@@ -23,6 +23,8 @@ const WARNINGS_MAX: u64 = 3;
 pub(crate) struct Decoded {
     pub(crate) schema_id: i32,
     pub(crate) json: String,
+    /// Its Protobuf message.
+    pub(crate) message: Option<String>,
 }
 
 /// A record with those of its parts that have a schema.
@@ -112,13 +114,24 @@ impl Decoding {
             };
             match codec.and_then(|it| {
                 it.decode_to_text(payload, Style::Plain)
+                    .map(|json| Decoded {
+                        schema_id: id,
+                        json,
+                        message: it.message_name(payload),
+                    })
                     .map_err(|error| format!("schema id {id}: {error}"))
             }) {
-                Ok(json) => *decoded = Some(Decoded { schema_id: id, json }),
+                Ok(part) => *decoded = Some(part),
                 // Eight bytes are more likely a long.
                 Err(_) if payload.len() == 3 => {}
                 Err(cause) => self.warn(name, record, &cause),
             }
+        }
+        if self.locator.is_some()
+            && message.value.is_none()
+            && record.headers.borrowed().any(|it| it.key == b"__value_schema_id")
+        {
+            self.warn("value", record, "a schema id in a header is not supported");
         }
         message
     }
@@ -182,14 +195,16 @@ impl Decoding {
         }
     }
 
-    /// Returns why the output lacks what another run may have.
-    pub(crate) fn report(&self) -> Option<&str> {
+    pub(crate) fn outage(&self) -> Option<&str> {
+        self.outage.as_deref().filter(|_| self.failures > 0)
+    }
+
+    pub(crate) fn report(&self) {
         if self.failures > 1 {
             eprintln!(
                 "warning: {} keys or values were not decoded; --raw turns decoding off",
                 self.failures
             );
         }
-        self.outage.as_deref().filter(|_| self.failures > 0)
     }
 }

@@ -160,21 +160,17 @@ impl Encoding {
             !text.starts_with(&[0]),
             "it is already encoded; produce it without a schema, or export it again without --raw"
         );
-        let (codec, mut message) = (
-            &self.codecs[&id],
-            self.message.clone().filter(|_| part == Part::Value),
-        );
-        // JSON names neither a union's branch nor a Protobuf message, so the exported bytes decide where they can.
+        let flag = self.message.as_ref().filter(|_| part == Part::Value);
+        let (codec, message) = (&self.codecs[&id], flag.or(exported.message.as_ref()).cloned());
+        // JSON has neither a union's branch nor unknown fields, so the exported bytes are kept while they mean the same.
         if let Some((_, payload)) = bytes.as_deref().and_then(schema_id)
-            && message.is_none()
             && codec.schema_type() != SchemaType::Json
-            && let Ok(original) = codec.decode(payload, Style::Plain)
+            && codec.message_name(payload) == message
+            && let (Ok(original), Ok(now)) = (codec.decode(payload, Style::Plain), read_json(text))
+            && original == now
         {
-            if read_json(text).is_ok_and(|it| it == original) {
-                *bytes = Some([&[0][..], &id.to_be_bytes(), payload].concat().into());
-                return Ok(());
-            }
-            message = codec.message_name(payload);
+            *bytes = Some([&[0][..], &id.to_be_bytes(), payload].concat().into());
+            return Ok(());
         }
         let encode = |json: &[u8]| codec.encode_text(id, json, message.as_deref());
         let encoded = match (part, self.input) {

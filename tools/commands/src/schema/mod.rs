@@ -224,8 +224,16 @@ async fn show(args: ShowArgs) -> anyhow::Result<()> {
 }
 
 /// Parses a schema as the registry does, and returns it in the form in which that stores it.
-async fn canonical(registry: &Registry, schema: &Schema, file: &Path) -> anyhow::Result<Schema> {
-    let resolved = source::resolve(schema, async |it| source::referenced(registry, it).await).await?;
+async fn canonical(
+    registry: &Registry,
+    subject: &str,
+    schema: &Schema,
+    file: &Path,
+) -> anyhow::Result<Schema> {
+    let resolved = source::resolve(&source::qualified(subject, schema), async |it| {
+        source::referenced(registry, it).await
+    })
+    .await?;
     let parsed = Parsed::new(&resolved).map_err(anyhow::Error::msg);
     let parsed = parsed.with_context(|| {
         format!(
@@ -280,7 +288,7 @@ async fn register(args: FileArgs) -> anyhow::Result<()> {
     let id = match registry.register(subject, &schema).await {
         Ok(id) => id,
         Err(error) => {
-            canonical(&registry, &schema, &args.file).await?;
+            canonical(&registry, subject, &schema, &args.file).await?;
             match verdict(&registry, subject, &schema).await {
                 Ok(verdict) if !verdict.is_compatible => bail!(args.incompatible(&verdict)),
                 _ => bail!(error),
@@ -304,7 +312,7 @@ async fn register(args: FileArgs) -> anyhow::Result<()> {
 async fn check(args: FileArgs) -> anyhow::Result<()> {
     let (schema, subject, file) = (args.read()?, &args.subject, args.file.display());
     let (registry, format) = args.target.open().await?;
-    canonical(&registry, &schema, &args.file).await?;
+    canonical(&registry, subject, &schema, &args.file).await?;
     let verdict = verdict(&registry, subject, &schema).await?;
     let sentence = match registry.versions(subject).await {
         _ if !verdict.is_compatible => args.incompatible(&verdict),
@@ -345,7 +353,7 @@ async fn compare(args: CompareArgs) -> anyhow::Result<()> {
         let text = source::read(Path::new(side), Some(stored.schema_type))?.text;
         Ok((
             side.to_owned(),
-            canonical(&registry, &Schema { text, ..stored }, Path::new(side)).await?,
+            canonical(&registry, subject, &Schema { text, ..stored }, Path::new(side)).await?,
         ))
     };
     let ((old, before), (new, after)) = (load(old).await?, load(new).await?);

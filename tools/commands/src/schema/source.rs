@@ -62,7 +62,10 @@ impl Selector {
     }
 
     pub(super) async fn codec(&self, registry: &Registry) -> anyhow::Result<(i32, Codec)> {
-        let (id, schema) = self.fetch(registry).await?;
+        let (id, mut schema) = self.fetch(registry).await?;
+        if let Selector::Subject(subject, _) = self {
+            schema = qualified(subject, &schema);
+        }
         let resolved = resolve(&schema, async |it| referenced(registry, it).await).await?;
         Ok((
             id,
@@ -106,11 +109,32 @@ pub fn name_of(value: impl serde::Serialize) -> String {
 
 pub async fn referenced(registry: &Registry, reference: &Reference) -> anyhow::Result<Schema> {
     let selector = Selector::Subject(reference.subject.clone(), Version::Number(reference.version));
-    Ok(selector
+    let (_, schema) = selector
         .fetch(registry)
         .await
-        .with_context(|| format!("reference {}", reference.name))?
-        .1)
+        .with_context(|| format!("reference {}", reference.name))?;
+    Ok(qualified(&reference.subject, &schema))
+}
+
+/// The full name of a referenced subject: one without a context is in that of its referrer, as in `:.eu:orders`.
+pub fn subject_of(referrer: &str, reference: &Reference) -> String {
+    match (
+        referrer.strip_prefix(":.").and_then(|rest| rest.split_once(':')),
+        &reference.subject,
+    ) {
+        (Some((context, _)), name) if !name.starts_with(":.") => format!(":.{context}:{name}"),
+        (_, name) => name.trim_start_matches(":.:").to_owned(),
+    }
+}
+
+/// A subject's schema with the full names of its references.
+pub fn qualified(subject: &str, schema: &Schema) -> Schema {
+    let mut schema = schema.clone();
+    schema
+        .references
+        .iter_mut()
+        .for_each(|it| it.subject = subject_of(subject, it));
+    schema
 }
 
 /// A schema with the texts of all that it references, dependencies first.

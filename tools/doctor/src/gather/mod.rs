@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use client::{Client, ClientError, ConfigDetail, ConfigEntry, ConfigResource, TopicPartition};
+use futures_util::future::join_all;
 use gracchus_commands::client_keys::redacted;
 use tokio::time::timeout;
 use views::{LeftOut, cluster, partitions, reports, topics, transactions};
@@ -63,25 +64,14 @@ pub(crate) async fn all(client: &Client, observe: Duration) -> Result<Facts> {
         .filter(|it| !it.is_fenced)
         .map(|it| it.broker.id);
     let reachable = BTreeSet::from_iter(online.filter(|id| !facts.unreachable.contains_key(id)));
-    facts.nodes = facts
-        .part(
-            "open files",
-            reports::of_brokers(client, &reachable, reports::NODE),
-        )
-        .await;
-    if facts.nodes.len() < reachable.len() {
-        facts
-            .skipped
-            .entry("open files")
-            .or_insert_with(|| NOT_REPORTED.to_owned());
-    }
+    add_reports(client, &mut facts, &reachable).await;
     facts.broker_configs = facts
         .part("broker configuration", broker_configs(client, &reachable))
         .await;
     facts.topics = facts.part("topics", topics(client, &reachable)).await;
     if !facts.unreachable.is_empty() {
         facts.skipped.insert(
-            "disks, groups and transactions",
+            "disks, quorum, throttles, groups and transactions",
             "they need every broker".to_owned(),
         );
         return Ok(facts);
@@ -108,6 +98,28 @@ pub(crate) async fn all(client: &Client, observe: Duration) -> Result<Facts> {
         .collect();
     groups::gather(client, &mut facts, observe).await;
     Ok(facts)
+}
+
+async fn add_reports(client: &Client, facts: &mut Facts, brokers: &BTreeSet<i32>) {
+    const PART: &str = "open files, clocks and versions";
+    for report in join_all(
+        brokers
+            .iter()
+            .map(|id| reports::of_broker(client, *id, reports::NODE)),
+    )
+    .await
+    {
+        match report {
+            Ok(Some(report)) => facts.nodes.push(report),
+            Ok(None) => {
+                _ = facts
+                    .skipped
+                    .entry(PART)
+                    .or_insert_with(|| NOT_REPORTED.to_owned())
+            }
+            Err(error) => _ = facts.skipped.insert(PART, error.to_string()),
+        }
+    }
 }
 
 /// Brokers withhold sensitive values; URLs and the like may hold secrets too.

@@ -81,77 +81,81 @@ pub(super) fn scenario(shell: &Shell) {
     pruning(shell);
 }
 
+/// The end of a file, the exit code, and a part of the error.
+const MISTAKES: &[(&str, i32, &str)] = &[
+    (
+        "- name: shop.orders\n  config:",
+        2,
+        "bad.yaml:4: expected `key: value`",
+    ),
+    ("---\nkind: List", 2, "missing field `items`"),
+    (
+        "acls: [{principal: a, resource: cluster, operation: all, host: db1}]",
+        2,
+        "expected an IP address",
+    ),
+    (
+        "quotas: [{user: 'User:a', producer_byte_rate: 1}]",
+        2,
+        "without `User:`",
+    ),
+    (
+        "---\n{kind: KafkaTopic, metadata: {name: a, labels: {strimzi.io/cluster: shop}}}\n\
+         ---\n{kind: KafkaTopic, metadata: {name: b, labels: {strimzi.io/cluster: test}}}",
+        2,
+        "is for cluster test, but",
+    ),
+    (
+        "- {name: x, partitons: 1}",
+        2,
+        "bad.yaml:3: unknown field `partitons`; did you mean `partitions`?",
+    ),
+    (
+        "- name: new",
+        2,
+        "bad.yaml:3: topic new is already declared at bad.yaml:2",
+    ),
+    (
+        "- {name: shop.orders, partitions: 1}",
+        1,
+        "bad.yaml:3: topic shop.orders has 2 partitions",
+    ),
+    (
+        "- {name: shop.orders, replication_factor: 1}",
+        1,
+        "has replication factor 3",
+    ),
+    ("- {name: x, replication_factor: 9}", 1, "bad.yaml:3: topic x: "),
+    (
+        "- name: x\n  config:\n    retention.ms: 1M",
+        2,
+        "bad.yaml:5: invalid value `1M`",
+    ),
+    (
+        "- name: shop.orders\n  config:\n    retension.ms: 1",
+        1,
+        "bad.yaml:5: topic shop.orders: ",
+    ),
+    (
+        "users: [{name: eve, password_env: UNSET_PASSWORD}]",
+        1,
+        "bad.yaml:3: user eve: the environment",
+    ),
+    (
+        "quotas: [{user: eve, client_id: , producer_byte_rate: 1}]",
+        2,
+        "bad.yaml:3: expected a value",
+    ),
+    (
+        "schemas: [{subject: s, schema: '\"int\"'},\n {subject: s, schema: '\"string\"'}]",
+        1,
+        "bad.yaml:4: subject s: the schema is not BACKWARD",
+    ),
+];
+
 /// Each file also has a valid new topic, which must not be created.
 fn mistakes(shell: &Shell) {
-    for (rest, code, words) in [
-        (
-            "- name: shop.orders\n  config:",
-            2,
-            "bad.yaml:4: expected `key: value`",
-        ),
-        ("---\nkind: List", 2, "missing field `items`"),
-        (
-            "acls: [{principal: a, resource: cluster, operation: all, host: db1}]",
-            2,
-            "expected an IP address",
-        ),
-        (
-            "quotas: [{user: 'User:a', producer_byte_rate: 1}]",
-            2,
-            "without `User:`",
-        ),
-        (
-            &format!("---\n{STRIMZI}---\n{}", STRIMZI.replace("shop", "test")),
-            2,
-            "is for cluster test, but",
-        ),
-        (
-            "- {name: x, partitons: 1}",
-            2,
-            "bad.yaml:3: unknown field `partitons`; did you mean `partitions`?",
-        ),
-        (
-            "- name: new",
-            2,
-            "bad.yaml:3: topic new is already declared at bad.yaml:2",
-        ),
-        (
-            "- {name: shop.orders, partitions: 1}",
-            1,
-            "bad.yaml:3: topic shop.orders has 2 partitions",
-        ),
-        (
-            "- {name: shop.orders, replication_factor: 1}",
-            1,
-            "has replication factor 3",
-        ),
-        ("- {name: x, replication_factor: 9}", 1, "bad.yaml:3: topic x: "),
-        (
-            "- name: x\n  config:\n    retention.ms: 1M",
-            2,
-            "bad.yaml:5: invalid value `1M`",
-        ),
-        (
-            "- name: shop.orders\n  config:\n    retension.ms: 1",
-            1,
-            "bad.yaml:5: topic shop.orders: ",
-        ),
-        (
-            "users: [{name: eve, password_env: UNSET_PASSWORD}]",
-            1,
-            "bad.yaml:3: user eve: the environment",
-        ),
-        (
-            "quotas: [{user: eve, client_id: , producer_byte_rate: 1}]",
-            2,
-            "bad.yaml:3: expected a value",
-        ),
-        (
-            "schemas: [{subject: s, schema: '\"int\"'},\n {subject: s, schema: '\"string\"'}]",
-            1,
-            "bad.yaml:4: subject s: the schema is not BACKWARD",
-        ),
-    ] {
+    for &(rest, code, words) in MISTAKES {
         shell.write("bad.yaml", format!("topics:\n- name: new\n{rest}\n"));
         shell.says("gracchus apply bad.yaml", code, words);
     }
@@ -256,7 +260,9 @@ fn an_export_builds_an_equal_cluster() {
     source.ok("gracchus apply shop.yaml");
     // A history that the subject's present level would reject.
     source.write("more.yaml", "schemas:\n- {subject: s, compatibility: NONE, schema: '\"int\"'}\n- {subject: s, schema: '\"string\"'}\n\
- - {subject: s, compatibility: DEFAULT}\n- {compatibility: FULL}");
+ - {subject: s, compatibility: DEFAULT}\n- {compatibility: FULL}\n\
+         - {subject: ':.eu:z', schema: '{\"type\": \"fixed\", \"name\": \"Z\", \"size\": 1}'}\n\
+         - {subject: ':.eu:a', schema: '[\"Z\"]', references: [{name: Z, subject: z, version: 1}]}");
     source.ok("gracchus apply more.yaml");
     source.says(
         "gracchus apply more.yaml --prune schemas --keep ^shop",

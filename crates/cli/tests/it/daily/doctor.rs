@@ -62,7 +62,22 @@ pub(super) fn scenario(shell: &Shell) {
         ""
     );
     let bundle = shell.ok("cat bundle");
+    assert!(
+        serde_json::from_str::<Value>(&bundle).unwrap()["state"]["log_dirs"][2]["total_bytes"].as_i64()
+            > Some(0)
+    );
     assert!(bundle.contains("log.dirs") && !bundle.contains("password=") && !bundle.contains("PRIVATE KEY"));
+}
+
+/// Metadata still names the first broker as controller, since no controller can fence it.
+pub(super) fn lost_majority(shell: &Shell) {
+    let cluster: Value = serde_json::from_str(&shell.ok("gracchus cluster info -o json")).unwrap();
+    shell.ok(&format!(
+        "kill -KILL {} {}",
+        shell.nodes[0].0.id(),
+        shell.nodes[1].0.id()
+    ));
+    shell.eventually(&format!("gracchus doctor -b {} | grep -o -e 'No active controller' -e advertised -e 'not checked' | xargs", cluster["brokers"][2]["address"]), "No active controller not checked");
 }
 
 /// The paused node is the first bootstrap server, and queries for it wait at the others.

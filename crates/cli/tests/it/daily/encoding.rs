@@ -18,6 +18,55 @@ fn with_schemas(dev: &Dev, schemas: &[(&str, &str)]) -> Shell {
     shell
 }
 
+/// The subject with flags, the input, the exit code, and a part of the record or the error.
+const INPUTS: &[(&str, &str, i32, &str)] = &[
+    (
+        "avro",
+        r#"{"sum": 12345678901234567.89, "ratio": 0.30000000000000004}"#,
+        0,
+        r#""12345678901234567.89","ratio":0.30000000000000004,"#,
+    ),
+    (
+        "avro",
+        r#"{"ratio": "\"12345678901234567.89"}"#,
+        0,
+        r#""\"12345678901234567.89""#,
+    ),
+    (
+        "avro",
+        r#"{"sum": 1.0000000000000000001}"#,
+        1,
+        "2 of them after the point",
+    ),
+    ("avro", r#"{"key": "paid"}"#, 1, "such as NEW, PAID"),
+    (
+        "avro -i csv",
+        "at,key\n2026-12-31 14:30,\n",
+        0,
+        r#"2026-12-31T14:30:00Z","key":"NEW""#,
+    ),
+    (
+        "avro -i csv",
+        "at,key\n46387,NEW\n",
+        1,
+        "column `at`: a number is ambiguous",
+    ),
+    (
+        "json -i csv",
+        "n,e\n123456789012345678901.50,2\n",
+        0,
+        r#"{"e":2,"n":123456789012345678901.50}"#,
+    ),
+    (
+        "json --key-field id --key-schema either",
+        r#"{"id":"7"}"#,
+        0,
+        "\"7\"\t",
+    ),
+    ("text -i json-array", "[true]", 1, "must be of type `string`"),
+    ("text -i raw", "\0\0\0\0\x03\x02a", 1, "already encoded"),
+];
+
 #[test]
 fn values_arrive_as_they_were_written_or_are_rejected() {
     let dev = Dev::start();
@@ -33,55 +82,13 @@ fn values_arrive_as_they_were_written_or_are_rejected() {
             ("either", r#"["long", "string"]"#),
         ],
     );
-    let large = format!("\"a\"\n\"{}\"", "x".repeat(1995));
-    for (flags, input, code, words) in [
-        (
-            "avro",
-            r#"{"sum": 12345678901234567.89, "ratio": 0.30000000000000004}"#,
-            0,
-            r#""12345678901234567.89","ratio":0.30000000000000004,"#,
-        ),
-        (
-            "avro",
-            r#"{"ratio": "\"12345678901234567.89"}"#,
-            0,
-            r#""\"12345678901234567.89""#,
-        ),
-        (
-            "avro",
-            r#"{"sum": 1.0000000000000000001}"#,
-            1,
-            "2 of them after the point",
-        ),
-        ("avro", r#"{"key": "paid"}"#, 1, "such as NEW, PAID"),
-        (
-            "avro -i csv",
-            "at,key\n2026-12-31 14:30,\n",
-            0,
-            r#"2026-12-31T14:30:00Z","key":"NEW""#,
-        ),
-        (
-            "avro -i csv",
-            "at,key\n46387,NEW\n",
-            1,
-            "column `at`: a number is ambiguous",
-        ),
-        (
-            "json -i csv",
-            "n,e\n123456789012345678901.50,2\n",
-            0,
-            r#"{"e":2,"n":123456789012345678901.50}"#,
-        ),
-        (
-            "json --key-field id --key-schema either",
-            r#"{"id":"7"}"#,
-            0,
-            "\"7\"\t",
-        ),
-        ("text -i json-array", "[true]", 1, "must be of type `string`"),
-        ("text -i raw", "\0\0\0\0\x03\x02a", 1, "already encoded"),
-        ("text -X max.request.size=2000", &large, 1, "nothing was written"),
-    ] {
+    shell.write("large", format!("a\n{}", "x".repeat(1995)));
+    shell.says(
+        "gracchus produce t large --schema text -X max.request.size=2000",
+        1,
+        "nothing was written",
+    );
+    for &(flags, input, code, words) in INPUTS {
         shell.write("input", input);
         shell.says(
             &format!("gracchus produce -t t input --schema {flags}; gracchus consume -t t -e -k --offset -1"),
@@ -93,12 +100,13 @@ fn values_arrive_as_they_were_written_or_are_rejected() {
     shell.says(later, 0, "key,sum,ratio,at,value.key\n,,,2026-12-31");
     shell.says(
         &format!(
-            "gracchus consume t -e -o csv --registry http://127.0.0.1:{}",
+            "gracchus consume t -f -g g --where sum --registry http://127.0.0.1:{}",
             free_port()
         ),
         1,
         "the result is incomplete",
     );
+    assert_eq!(shell.ok("gracchus consume t -f -g g -n 1 --format %o"), "0");
     shell.ok("echo a > input; gracchus produce t input --resume progress");
     shell.says(
         "gracchus produce t input --resume progress --schema text",
@@ -116,7 +124,10 @@ fn an_export_keeps_its_union_branches_and_messages_under_other_ids() {
         &[
             ("t-key", r#"["int", "long"]"#),
             ("t-value", proto),
-            ("u-value", &format!("{proto} message C {{}}")),
+            (
+                "u-value",
+                &proto.replace("message B", "message C { int32 n = 1; } message B"),
+            ),
             ("wider", r#"["int", "long", "null"]"#),
         ],
     );
@@ -129,7 +140,7 @@ fn an_export_keeps_its_union_branches_and_messages_under_other_ids() {
     shell.ok("sed s/:5}/:6}/ export | gracchus produce u -i json --encode --key-schema wider");
     assert_eq!(
         shell.ok("gracchus consume u -e --format %k%v"),
-        "\0\0\0\0\x04\x02\x02\0\0\0\0\x03\x02\x02\x08\x06"
+        "\0\0\0\0\x04\x02\x02\0\0\0\0\x03\x02\x04\x08\x06"
     );
 }
 

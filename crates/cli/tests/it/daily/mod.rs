@@ -169,6 +169,7 @@ fn the_scenarios_pass_on_three_secured_nodes() {
     let shell = Shell::on_three_nodes("https");
     shell.run_scenarios();
     apply::as_an_ordinary_user(&shell);
+    doctor::lost_majority(&shell);
 }
 
 #[test]

@@ -220,3 +220,22 @@ fn a_terminal_gets_a_progress_bar_in_both_directions() {
     );
     shell.ok("cmp rows back");
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_stream_takes_less_memory_than_its_size() {
+    let dev = Dev::start();
+    let shell = Shell::of_dev(&dev);
+    // 60 MB each. The writer looks at the tool's memory just before the end.
+    let memory = "grep RssAnon /proc/$(cat pid)/status > memory";
+    let tool = "sh -c 'echo $$ > pid; exec gracchus \"$@\"' -";
+    let produce = format!("{tool} produce t -X buffer.memory=2MiB -i");
+    for line in [
+        format!("(echo a,b; seq -f 1,%03000g 20000; {memory}) | {produce} csv"),
+        format!("(echo [; seq -f '\"%03000g\",' 20000; {memory}; echo 1]) | {produce} json-array"),
+        format!("{tool} consume t -n 21000 -f -o csv | (head -c 60000000; {memory}; cat) > /dev/null"),
+    ] {
+        let kilobytes: u32 = shell.ok(&format!("{line}; tr -cd 0-9 < memory")).parse().unwrap();
+        assert!(kilobytes < 45_000, "{line}: {kilobytes} kB");
+    }
+}

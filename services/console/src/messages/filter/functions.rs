@@ -279,14 +279,14 @@ fn order(left: &Value, right: &Value) -> Option<Ordering> {
         (Value::String(left), Value::String(right)) => Some(left.cmp(right)),
         (Value::Bool(left), Value::Bool(right)) => Some(left.cmp(right)),
         // Protobuf's JSON has its 64-bit numbers in quotes, and decoded timestamps are text.
-        (Value::String(text), Value::Number(_)) if text.len() <= 40 => order(
-            &text
-                .parse()
-                .map(Value::Number)
-                .ok()
-                .or_else(|| convert("timestamp", left))?,
-            right,
-        ),
+        (Value::String(text), Value::Number(number)) if text.len() <= 40 => {
+            let as_time = || {
+                jiff::Timestamp::from_millisecond(number.as_i64()?)
+                    .ok()
+                    .and(convert("timestamp", left))
+            };
+            order(&text.parse().map(Value::Number).ok().or_else(as_time)?, right)
+        }
         (Value::Number(_), Value::String(_)) => order(right, left).map(Ordering::reverse),
         _ => None,
     }
