@@ -17,6 +17,10 @@ async function prepare(secured) {
   // One batch of records that are 100 to 1 minutes old.
   const old = Array.from({ length: 100 }, (_, n) => ({ value: "x", timestamp: Date.now() - (100 - n) * 60_000 }));
   await cluster.produce("ledger", old);
+  await cluster.produce(
+    "clicks",
+    [0, 1, 2].map((partition) => ({ partition, value: "click" })),
+  );
   await cluster.run("consume ledger -g audit -f -n 10");
   cluster.spawn(`perf produce orders -r 30 -k 1000 -X client.id=${CLIENT}`);
   await cluster.run("consume orders -g billing -f -n 1");
@@ -58,7 +62,7 @@ async function broker(page, state) {
 async function flow(page, state) {
   await page.goto("flow");
   await page.getByRole("listitem").filter({ hasText: CLIENT }).getByText("writes orders").waitFor();
-  await page.getByRole("listitem").filter({ hasText: "shipping" }).getByText("reads orders, clicks").waitFor();
+  await page.getByRole("listitem").filter({ hasText: "shipping" }).getByText("reads clicks, orders").waitFor();
   await page.getByRole("listitem").filter({ hasText: "audit" }).getByText("reads ledger").waitFor();
   await look(page, `${state}-flow`);
 }
@@ -118,14 +122,17 @@ async function outage(page) {
   await row(page, "ledger").locator(".bad", { hasText: "1 under min ISR" }).waitFor();
   await row(page, LONG).getByText("3 under-replicated").waitFor();
   await row(page, "orders").getByText("2 groups").waitFor();
+  await row(page, "orders").getByText(/\d\/s/).waitFor();
   const clipped = (cells) => cells.filter((it) => it.scrollWidth > it.clientWidth).map((it) => it.textContent);
   assert.deepEqual(await page.locator(".table, td, th").evaluateAll(clipped), []);
   await look(page, "outage-topics");
   await page.goto("topics/clicks");
   await page.getByRole("alert").getByText("1 of 3 partitions offline").waitFor();
+  await page.getByText("2 messages").waitFor();
   await look(page, "outage-topic");
   await page.goto("topics/ledger?tab=partitions");
   await row(page, "3 · offline").waitFor();
+  await page.getByText("1 partition under min ISR").waitFor();
   assert.deepEqual(await page.locator(".table, td, .badges").evaluateAll(clipped), []);
   await look(page, "outage-partitions");
   await page.goto("groups");

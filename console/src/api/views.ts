@@ -877,9 +877,9 @@ groups: Array<GroupRow>,
  */
 latest_ms: number | null,
 /**
- * Whether the user has Delete on it.
+ * The user lacks Delete on it.
  */
-may_delete: boolean, };
+delete_denied?: boolean, };
 
 /**
  * What its coordinator knows of a transactional id.

@@ -26,19 +26,22 @@ interface Props {
   topic: string;
   isCompacted: boolean;
   mayWrite: boolean;
+  /** The partitions to show while others are offline. An export or a copy still needs all. */
+  online?: string;
 }
 
 export const Messages = (props: Props) => <OfTopic key={props.topic} {...props} />;
 
-function OfTopic({ topic, isCompacted, mayWrite }: Props) {
+function OfTopic({ topic, isCompacted, mayWrite, online }: Props) {
   const [view, change] = useView();
   const [round, setRound] = useState(0);
   const [selected, setSelected] = useState<ReadonlySet<string>>(new Set());
   const [task, setTask] = useState<Task | null>(null);
   const wanted = asked(view);
-  const identity = JSON.stringify([wanted, view.live, round]);
+  const shown = { ...wanted, partitions: wanted.partitions ?? online };
+  const identity = JSON.stringify([shown, view.live, round]);
   const feed = useMemo(
-    () => new (view.live ? LiveFeed : isFiltered(wanted) ? SearchFeed : TableFeed)(topic, wanted),
+    () => new (view.live ? LiveFeed : isFiltered(wanted) ? SearchFeed : TableFeed)(topic, shown),
     [identity],
   );
   useEffect(() => {

@@ -35,10 +35,16 @@ export function TopicPage({ name }: { name: string }) {
           <>
             <Summary view={view} />
             <Offline topic={view.topic} />
+            <UnderMinIsr topic={view.topic} />
             <Tabs
               tabs={{
                 Messages: (
-                  <Messages topic={name} mayWrite={allows(view, "write")} isCompacted={isCompacted(view.topic)} />
+                  <Messages
+                    topic={name}
+                    online={online(view.topic)}
+                    mayWrite={allows(view, "write")}
+                    isCompacted={isCompacted(view.topic)}
+                  />
                 ),
                 Partitions: <Partitions view={view} />,
                 Consumers: <Readers name={name} />,
@@ -154,6 +160,18 @@ function Summary({ view }: { view: View }) {
       }}
     />
   );
+}
+
+function online({ partitions }: Topic): string | undefined {
+  const led = partitions.filter((row) => row.leader != null).map((row) => row.partition);
+  return led.length > 0 && led.length < partitions.length ? led.join() : undefined;
+}
+
+function UnderMinIsr({ topic: { partitions, settings } }: { topic: Topic }) {
+  const required = (row: Partition) =>
+    Math.min(Number(settings["min.insync.replicas"] ?? 1), row.replicas.length - row.adding_replicas.length);
+  const under = partitions.filter((row) => row.leader != null && row.isr.length < required(row)).length;
+  return under > 0 && <Notice tone="bad">{plural(under, "partition")} under min ISR: acks=all writes fail.</Notice>;
 }
 
 function Offline({ topic }: { topic: Topic }) {

@@ -83,9 +83,7 @@ function columns(figures: ReadonlyMap<string, TopicRow>, uses: ReadonlyMap<strin
       46,
       (topic) =>
         !isInternal(topic) &&
-        uses.get(topic)?.may_delete !== false && (
-          <Deletes name={topic} change={{ kind: "delete_topics", topics: [topic] }} />
-        ),
+        !uses.get(topic)?.delete_denied && <Deletes name={topic} change={{ kind: "delete_topics", topics: [topic] }} />,
     ),
   ];
 }
@@ -111,7 +109,8 @@ function Topics({ names }: { names: TopicNames }) {
     kind: "topics",
     names: found,
     only: OF_USE,
-    every: SELDOM / 2,
+    // This describes every group.
+    every: all.length > 1000 ? SELDOM : SELDOM / 2,
     fetch: async (names, signal) => (await ask("/api/topics/uses", { names }, signal)).map((row) => [row.topic, row]),
   });
   const shown = useMemo(
@@ -127,7 +126,7 @@ function Topics({ names }: { names: TopicNames }) {
           {chosen.length > 0 && mayElect && (
             <Proposes label="Elect leaders" change={{ kind: "elect_leaders", topics: chosen }} />
           )}
-          {chosen.some((topic) => uses.figures.get(topic)?.may_delete !== false) && (
+          {chosen.some((topic) => !uses.figures.get(topic)?.delete_denied) && (
             <>
               <Proposes
                 danger

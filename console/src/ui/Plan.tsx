@@ -98,7 +98,13 @@ export function BriefPlan({ fields, verb = "Apply", plan, onDone, actions }: Bri
       <div className="dialog-foot">
         <div className="row grow">
           {brief && !brief.confirm && (
-            <button type="button" className="small" disabled={applied.isPending} onClick={() => applied.mutate()}>
+            <button
+              type="button"
+              className="small"
+              title="Skips the review"
+              disabled={applied.isPending}
+              onClick={() => applied.mutate()}
+            >
               {verb} now
             </button>
           )}

@@ -24,6 +24,9 @@ pub struct ExportArgs {
     /// Export only these comma-separated kinds [default: all]
     #[arg(long, value_name = "KINDS", value_delimiter = ',')]
     only: Vec<Kind>,
+    /// Export only this topic with its configuration; repeatable
+    #[arg(short, long, conflicts_with = "only")]
+    topic: Vec<String>,
     #[command(flatten)]
     registry: RegistryArgs,
     #[command(flatten)]
@@ -33,7 +36,8 @@ pub struct ExportArgs {
 /// The lines of one item of a section.
 type Entry = Vec<String>;
 
-pub async fn export(args: ExportArgs) -> Result<()> {
+pub async fn export(mut args: ExportArgs) -> Result<()> {
+    args.only.extend(args.topic.first().map(|_| Kind::Topics));
     let (client, mut sections) = (args.connect.client().await?, Vec::new());
     for kind in Kind::value_variants()
         .iter()
@@ -62,7 +66,7 @@ pub async fn export(args: ExportArgs) -> Result<()> {
 async fn entries(args: &ExportArgs, client: &Client, kind: Kind) -> Result<Option<Vec<Entry>>> {
     Ok(Some(match kind {
         Kind::Configs => configs(client).await?,
-        Kind::Topics => topics(client).await?,
+        Kind::Topics => topics(client, &args.topic).await?,
         Kind::Schemas => match args.registry.locator(&args.connect)?.find(client).await? {
             Some(registry) => schemas(&registry).await?,
             None => {
@@ -132,9 +136,12 @@ async fn configs(client: &Client) -> Result<Vec<Entry>> {
     Ok(entries)
 }
 
-async fn topics(client: &Client) -> Result<Vec<Entry>> {
+async fn topics(client: &Client, named: &[String]) -> Result<Vec<Entry>> {
+    views::topics::describe(client, named, views::topics::PAGE).await?;
+    let is_chosen =
+        |name: &str| named.iter().any(|it| it == name) || (named.is_empty() && !is_reserved(name));
     let (metadata, moving) = (client.refresh_all().await?, reassignments_if_told(client).await);
-    let topics = || metadata.topics().filter(|it| !is_reserved(&it.name));
+    let topics = || metadata.topics().filter(|it| is_chosen(&it.name));
     let mut overrides = state::topic_overrides(client, topics().map(|it| it.name.to_string())).await?;
     let entries = topics().map(|topic| {
         let factor = state::replication_factor(topic, &moving);

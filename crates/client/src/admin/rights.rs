@@ -39,7 +39,14 @@ impl Client {
         const ANY_TYPE: i16 = 5;
         let (mut requests, mut found) = (BTreeMap::<i32, DescribeGroupsRequest>::new(), BTreeMap::new());
         for group in groups {
-            let request = requests.entry(self.coordinator(group).await?.id).or_default();
+            let coordinator = match self.coordinator(group).await {
+                Err(ClientError::Broker { error, .. }) if error.is_denial() => {
+                    found.insert(group.clone(), Vec::new());
+                    continue;
+                }
+                outcome => outcome?,
+            };
+            let request = requests.entry(coordinator.id).or_default();
             request.groups.push(group.as_str().into());
             request.include_authorized_operations = true;
         }

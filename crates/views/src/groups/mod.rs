@@ -139,7 +139,7 @@ pub async fn uses(client: &Client, names: &[String]) -> Result<Vec<TopicUse>, Cl
         TopicUse {
             topic: topic.name.clone(),
             groups: groups.remove(&topic.name).unwrap_or_default(),
-            may_delete: is_administrator || deletable.contains(&topic.name),
+            delete_denied: !is_administrator && !deletable.contains(&topic.name),
             latest_ms: times.max().filter(|it| *it >= 0),
         }
     });

@@ -149,9 +149,10 @@ pub struct TopicUse {
     pub groups: Vec<GroupRow>,
     /// The largest timestamp of its records.
     pub latest_ms: Option<i64>,
-    /// Whether the user has Delete on it.
-    #[serde(default)]
-    pub may_delete: bool,
+    /// The user lacks Delete on it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(test, ts(as = "Option<bool>", optional))]
+    pub delete_denied: bool,
 }
 
 /// What has settings.

@@ -38,6 +38,9 @@ pub enum ClusterCommand {
     /// ACLs. Shows a plan first, and can be run again. Exits with 3 if the cluster refused some items.
     Restore(crate::bucket::RestoreClusterArgs),
     /// Run a local multi-node cluster until Ctrl-C
+    #[command(
+        after_help = "It has no TLS or SASL. For a secured cluster, see `gracchus storage format --secure`."
+    )]
     ///
     /// The first run creates the cluster; later runs reuse its data. Stop, kill and start its nodes from
     /// another terminal.

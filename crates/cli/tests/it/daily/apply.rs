@@ -76,6 +76,10 @@ pub(super) fn scenario(shell: &Shell) {
         0,
         "no changes",
     );
+    assert_eq!(
+        shell.ok("gracchus export --topic 007 | xargs"),
+        "topics: - name: 007 partitions: 2 replication_factor: 3\n"
+    );
     mistakes(shell);
     assert_eq!(shell.ok("gracchus export"), exported);
     pruning(shell);
