@@ -41,13 +41,14 @@ function editable(part: Shown | null): Input {
 
 /** Lines as the export and `gracchus consume -o json` write them. */
 function imported(text: string, like: Draft): Draft[] {
-  const read = (it: Written, like: Input, schema_id?: number): Input => {
+  const read = (it: Written, like: Input, schema_id?: number, message = ""): Input => {
     if (it == null) return input("null");
     // `gracchus consume` exports encoded bytes, which start with a zero.
     if (typeof it === "string" && it.startsWith("\0")) return input("text", it);
     if (typeof it === "string" && schema_id != null && like.encoding !== "schema")
-      return { ...input("schema", it), schema_id };
-    if (typeof it === "string") return like.encoding === "schema" ? { ...like, text: it } : input("text", it);
+      return { ...input("schema", it), schema_id, message };
+    if (typeof it === "string")
+      return like.encoding === "schema" ? { ...like, text: it, message: like.message || message } : input("text", it);
     if (typeof it.base64 === "string" && Object.keys(it).length === 1) return input("base64", it.base64);
     throw new Error('a key or value must be a string, null or {"base64": ".."}');
   };
@@ -59,8 +60,13 @@ function imported(text: string, like: Draft): Draft[] {
       return [
         {
           ...like,
-          key: read(exportedPart(line, "key", like.key.encoding), like.key, line.key_schema_id),
-          value: read(exportedPart(line, "value", like.value.encoding), like.value, line.value_schema_id),
+          key: read(exportedPart(line, "key", like.key.encoding), like.key, line.key_schema_id, line.key_message),
+          value: read(
+            exportedPart(line, "value", like.value.encoding),
+            like.value,
+            line.value_schema_id,
+            line.value_message,
+          ),
           headers: [...headers, ...like.headers],
         },
       ];

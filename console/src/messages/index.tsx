@@ -39,7 +39,7 @@ function OfTopic({ topic, isCompacted, mayWrite, online }: Props) {
   const [task, setTask] = useState<Task | null>(null);
   const wanted = asked(view);
   const shown = { ...wanted, partitions: wanted.partitions ?? online };
-  const identity = JSON.stringify([shown, view.live, round]);
+  const identity = JSON.stringify([wanted, view.live, round]);
   const feed = useMemo(
     () => new (view.live ? LiveFeed : isFiltered(wanted) ? SearchFeed : TableFeed)(topic, shown),
     [identity],
@@ -49,6 +49,11 @@ function OfTopic({ topic, isCompacted, mayWrite, online }: Props) {
     return () => feed.stop();
   }, [feed]);
   const refresh = () => setRound((round) => round + 1);
+  // A tail or a search of all partitions outlasts an election. Any other view follows what is online.
+  const onlineAtStart = useMemo(() => online, [feed]);
+  useEffect(() => {
+    if (online !== onlineAtStart && (onlineAtStart || feed instanceof TableFeed)) refresh();
+  }, [online]);
   const places = [...selected].join(",");
   const scope: Asked = places ? { places, key_format: wanted.key_format, value_format: wanted.value_format } : wanted;
   const select = (places: string[], on: boolean) => {

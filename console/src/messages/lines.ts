@@ -7,6 +7,8 @@ type Line = {
   headers?: { key: string; value: Written }[];
   key_schema_id?: number;
   value_schema_id?: number;
+  key_message?: string;
+  value_message?: string;
   key_base64?: string;
   value_base64?: string;
 };

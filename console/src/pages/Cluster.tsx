@@ -121,9 +121,9 @@ const voters = (latest: number): Column<QuorumReplica>[] => [
   },
   { title: "Endpoints", value: (row) => row.endpoints.join(", ") },
   numbers("Log end offset", (row) => row.log_end_offset, count, 140),
-  numbers("Lag", (row) => row.lag),
-  numbers("Last fetch", (row) => row.last_fetch_ms, ago, 140),
-  numbers("Last caught up", (row) => row.last_caught_up_ms, ago, 140),
+  numbers("Lag", (row) => row.lag, count, 90),
+  numbers("Last fetch", (row) => row.last_fetch_ms, ago, 115),
+  numbers("Last caught up", (row) => row.last_caught_up_ms, ago, 130),
 ];
 
 function Voters({ quorum }: { quorum: Quorum }) {

@@ -29,12 +29,12 @@ const HANGING: Column<Producer>[] = [
 
 const KNOWN: Column<Transaction>[] = [
   { title: "Transactional ID", value: (row) => row.id },
-  { title: "State", width: 160, value: (row) => row.state, cell: (row) => <State state={row.state} /> },
+  { title: "State", width: 150, value: (row) => row.state, cell: (row) => <State state={row.state} /> },
   { title: "Partitions", value: (row) => row.partitions.join(", ") },
-  numbers("Started", (row) => row.started_ms, ago),
+  numbers("Started", (row) => row.started_ms, ago, 105),
   numbers("Timeout", (row) => row.timeout_ms, duration, 95),
-  numbers("Producer ID", (row) => row.producer_id, String),
-  numbers("Coordinator", (row) => row.coordinator, count),
+  numbers("Producer ID", (row) => row.producer_id, String, 105),
+  numbers("Coordinator", (row) => row.coordinator, count, 105),
   buttons(
     90,
     ({ id, open }) =>

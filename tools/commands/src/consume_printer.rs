@@ -194,12 +194,23 @@ impl Printer {
 
     /// Fails if a filter or a column needs what an unreachable registry has kept from being decoded.
     pub(crate) fn check(&self) -> anyhow::Result<()> {
-        match self.decoding.outage() {
-            Some(cause) if self.filter.reads_fields() || matches!(self.layout, Layout::Csv(_)) => {
-                anyhow::bail!("the result is incomplete, because a record cannot be decoded: {cause}")
-            }
-            _ => Ok(()),
-        }
+        let Decoding {
+            outage: Some(cause),
+            lacks_key,
+            lacks_value,
+            ..
+        } = &self.decoding
+        else {
+            return Ok(());
+        };
+        let needs_both = matches!(self.layout, Layout::Csv(_)) || self.filter.has_expressions();
+        let is_incomplete =
+            (*lacks_key && needs_both) || (*lacks_value && (needs_both || self.filter.reads_fields()));
+        anyhow::ensure!(
+            !is_incomplete,
+            "the result is incomplete, because a record cannot be decoded: {cause}"
+        );
+        Ok(())
     }
 
     pub(crate) fn finish(&mut self) -> anyhow::Result<()> {

@@ -222,7 +222,11 @@ impl Filter {
     }
 
     pub(crate) fn reads_fields(&self) -> bool {
-        !self.fields.is_empty() || !self.expressions.is_empty()
+        !self.fields.is_empty() || self.has_expressions()
+    }
+
+    pub(crate) fn has_expressions(&self) -> bool {
+        !self.expressions.is_empty()
     }
 
     /// Patterns search both the bytes and their decoded form.

@@ -248,9 +248,10 @@ fn schema_members(name: &str, part: &Option<Part>) -> String {
             .is_ok_and(|it| it == *bytes)
     {
         members += &format!(",\"{name}_base64\":\"{}\"", BASE64_STANDARD.encode(bytes));
-        let message = schemas::dynamic::schema_id(bytes).and_then(|(_, payload)| codec.message_name(payload));
-        members.extend(message.map(|it| format!(",\"{name}_message\":\"{it}\"")));
     }
+    let payload = part.bytes.as_deref().and_then(schemas::dynamic::schema_id);
+    let message = payload.and_then(|(_, payload)| part.codec.as_ref()?.message_name(payload));
+    members.extend(message.map(|it| format!(",\"{name}_message\":\"{it}\"")));
     members
 }
 

@@ -74,7 +74,10 @@ pub(crate) struct Decoding {
     pause: Option<(Instant, String)>,
     failures: u64,
     /// Why a registry that exists could not be asked.
-    outage: Option<String>,
+    pub(crate) outage: Option<String>,
+    /// What was not decoded because of that.
+    pub(crate) lacks_key: bool,
+    pub(crate) lacks_value: bool,
 }
 
 impl Decoding {
@@ -89,6 +92,8 @@ impl Decoding {
             pause: None,
             failures: 0,
             outage: None,
+            lacks_key: false,
+            lacks_value: false,
         }
     }
 
@@ -112,6 +117,10 @@ impl Decoding {
                 Some(known) => known.clone(),
                 None => Box::pin(self.look_up(id)).await,
             };
+            if codec.is_err() && self.outage.is_some() {
+                self.lacks_value |= name == "value";
+                self.lacks_key |= name == "key" && payload.len() != 3;
+            }
             match codec.and_then(|it| {
                 it.decode_to_text(payload, Style::Plain)
                     .map(|json| Decoded {
@@ -193,10 +202,6 @@ impl Decoding {
                 harmless(cause)
             );
         }
-    }
-
-    pub(crate) fn outage(&self) -> Option<&str> {
-        self.outage.as_deref().filter(|_| self.failures > 0)
     }
 
     pub(crate) fn report(&self) {

@@ -118,7 +118,7 @@ fn values_arrive_as_they_were_written_or_are_rejected() {
 #[test]
 fn an_export_keeps_its_union_branches_and_messages_under_other_ids() {
     let dev = Dev::start();
-    let proto = "syntax = \"proto3\"; message A { int32 n = 1; } message B { int32 n = 1; }";
+    let proto = "syntax = \"proto3\"; package v1; message A { int32 n = 1; } message B { int32 n = 1; }";
     let shell = with_schemas(
         &dev,
         &[
@@ -126,7 +126,9 @@ fn an_export_keeps_its_union_branches_and_messages_under_other_ids() {
             ("t-value", proto),
             (
                 "u-value",
-                &proto.replace("message B", "message C { int32 n = 1; } message B"),
+                &proto
+                    .replace("v1", "v2")
+                    .replace("message B", "message C { int32 n = 1; } message B"),
             ),
             ("wider", r#"["int", "long", "null"]"#),
         ],
