@@ -246,6 +246,25 @@ fn a_group_ahead_of_its_partition_is_shown_so_wherever_its_lag_is() {
 }
 
 #[test]
+fn verifying_the_indexes_of_a_directory_does_not_dump_its_segments() {
+    let (mut batch, directory) = (BatchBuilder::new(), tempfile::tempdir().unwrap());
+    batch.append(1, None, Some(b"v"), &[]).unwrap();
+    let segment = directory.path().join("00000000000000000000.log");
+    std::fs::write(&segment, batch.build().unwrap()).unwrap();
+    std::fs::write(segment.with_extension("index"), []).unwrap();
+    let dumped = Command::new(BINARY)
+        .args(["log", "dump", "--verify-indexes"])
+        .arg(directory.path())
+        .output()
+        .unwrap();
+    let out = String::from_utf8_lossy(&dumped.stdout);
+    assert!(
+        out.contains(".index") && !out.contains("baseOffset"),
+        "{dumped:?}"
+    );
+}
+
+#[test]
 fn a_record_of_millions_of_headers_is_dumped_in_the_memory_that_it_has() {
     const HEADERS: usize = 4_000_000;
     let header = HeaderRef {
