@@ -5,6 +5,10 @@ use std::time::{Duration, Instant};
 use std::{fs, io};
 
 use anyhow::{Context as _, Result, ensure};
+#[cfg(not(target_arch = "x86_64"))]
+use nix::libc::SYS_epoll_pwait as SYS_epoll_wait;
+#[cfg(target_arch = "x86_64")]
+use nix::libc::SYS_epoll_wait;
 use nix::libc::{SYS_futex, SYS_restart_syscall};
 use nix::sys::ptrace::{self, Options};
 use nix::sys::wait::{WaitPidFlag, waitpid};
@@ -74,9 +78,21 @@ pub(super) fn named(pid: u32, name: &str) -> Result<Pid> {
     ))
 }
 
-/// Runs `work` while one thread is stopped. The thread must have slept since the broker was idle: if a timer has woken it, it
-/// holds valgrind's lock or is queued for it, and stopping it would block all other threads.
+/// Runs `work` while one thread is stopped.
 pub(super) fn holding<T>(pid: u32, thread: Pid, work: impl FnOnce() -> Result<T>) -> Result<T> {
+    hold(pid, thread)?;
+    let done = work();
+    release(thread)?;
+    done
+}
+
+pub(super) fn release(thread: Pid) -> Result<()> {
+    Ok(ptrace::detach(thread, None)?)
+}
+
+/// Stops a thread. It must have slept since the broker was idle: if a timer has woken it, it holds valgrind's lock or is queued
+/// for it, and stopping it would block all other threads.
+pub(super) fn hold(pid: u32, thread: Pid) -> Result<()> {
     let deadline = Instant::now() + WAKE_MAX;
     loop {
         ensure!(
@@ -89,14 +105,12 @@ pub(super) fn holding<T>(pid: u32, thread: Pid, work: impl FnOnce() -> Result<T>
         stop(thread)?;
         let call = fs::read_to_string(format!("/proc/{pid}/task/{thread}/syscall"))?;
         // A timed wait that an earlier stop interrupted continues as `restart_syscall`.
-        let waits = [SYS_futex, SYS_restart_syscall].map(|number| format!("{number} "));
+        let waits = [SYS_futex, SYS_restart_syscall, SYS_epoll_wait].map(|number| format!("{number} "));
         // The stop itself counts as one sleep.
         if waits.iter().any(|it| call.starts_with(it)) && sleeps(pid, thread)? == before + 1 {
-            let done = work();
-            ptrace::detach(thread, None)?;
-            return done;
+            return Ok(());
         }
-        ptrace::detach(thread, None)?;
+        release(thread)?;
     }
 }
 

@@ -273,7 +273,7 @@ impl Trace {
                     self.ask()?;
                     self.fetched_session()?;
                 }
-                Kind::Wake { topic, .. } => self.wake(topic)?,
+                Kind::Wake { topic, acks } => self.wake(topic, acks)?,
                 Kind::Heartbeat => {
                     self.ask()?;
                     let mut answer = Answer::new(&self.answer);
@@ -308,7 +308,20 @@ impl Trace {
         Ok(())
     }
 
-    fn wake(&mut self, topic: &'static str) -> Result<()> {
+    /// The syncer completes both the produce and the fetch, and the network thread is held until it has. Otherwise the scheduler
+    /// decides whether that thread wakes once or twice. Stopping it interrupts its `epoll_wait`, which counts as one more call.
+    fn produce_with_one_wake_up(&mut self) -> Result<()> {
+        holding(self.pid, self.syncer, || {
+            self.send()?;
+            threads::hold(self.pid, self.network)
+        })?;
+        wait_until_idle(self.pid)?;
+        threads::release(self.network)?;
+        self.answer = receive(&mut self.connection)?;
+        check_produced(&self.answer, 1)
+    }
+
+    fn wake(&mut self, topic: &'static str, acks: i16) -> Result<()> {
         let fetch = messages::fetch(Fetch {
             topic,
             partitions: 1,
@@ -318,7 +331,10 @@ impl Trace {
             session: (0, -1),
         });
         waking(self.pid, self.network, || self.other.write_all(&fetch))?;
-        self.produce(1)?;
+        match acks {
+            -1 => self.produce_with_one_wake_up()?,
+            _ => self.produce(1)?,
+        }
         if receive(&mut self.other)?.len() < 200 {
             bail!("the fetch was not woken by the record");
         }
