@@ -33,8 +33,8 @@ const KNOWN: Column<Transaction>[] = [
   { title: "Partitions", value: (row) => row.partitions.join(", ") },
   numbers("Started", (row) => row.started_ms, ago, 105),
   numbers("Timeout", (row) => row.timeout_ms, duration, 95),
-  numbers("Producer ID", (row) => row.producer_id, String, 105),
-  numbers("Coordinator", (row) => row.coordinator, count, 105),
+  numbers("Producer ID", (row) => row.producer_id, String, 112),
+  numbers("Coordinator", (row) => row.coordinator, count, 112),
   buttons(
     90,
     ({ id, open }) =>
