@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use broker::config::{NodeConfig, read_file, rewrite};
-use broker::format::{ADMIN, FormatOptions, Secured, Securing, format, secure};
+use broker::format::{ADMIN, FormatOptions, Formatted, Secured, Securing, format, secure};
 use gracchus_terminal::output;
 use storage::Disk;
 
@@ -32,7 +32,6 @@ pub(super) fn run(
     output::text(&report(file, &securing.folder, &secured))
 }
 
-/// The file is changed before the format: no node that was formatted so starts open.
 pub(super) fn apply(
     disk: &Arc<dyn Disk>,
     file: &Path,
@@ -41,6 +40,12 @@ pub(super) fn apply(
     securing: &Securing,
 ) -> anyhow::Result<Secured> {
     let secured = secure(disk, &given(file, &[])?, config, options, securing).map_err(not_formatted)?;
+    output::line(&finish(disk, file, &secured)?.to_string())?;
+    Ok(secured)
+}
+
+/// Changes the file before it formats, so that no formatted node can start without security.
+pub(crate) fn finish(disk: &Arc<dyn Disk>, file: &Path, secured: &Secured) -> anyhow::Result<Formatted> {
     if !secured.changes.is_empty() {
         let content = rewrite(
             &read_file(file)?,
@@ -49,9 +54,7 @@ pub(super) fn apply(
         );
         replace(file, &content).with_context(|| format!("cannot write {}", file.display()))?;
     }
-    let formatted = format(disk, &secured.config, &secured.options, now_ms()).map_err(not_formatted)?;
-    output::line(&formatted.to_string())?;
-    Ok(secured)
+    format(disk, &secured.config, &secured.options, now_ms()).map_err(not_formatted)
 }
 
 fn report(file: &Path, folder: &Path, secured: &Secured) -> String {

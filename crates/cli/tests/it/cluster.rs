@@ -130,6 +130,37 @@ fn a_cluster_outlives_the_node_that_it_began_with() {
 }
 
 #[test]
+fn a_secured_cluster_stays_secured_when_its_nodes_change() {
+    let port = free_port();
+    let cluster = Cluster::start(
+        tempfile::tempdir().unwrap(),
+        &["2", "--secure", "--port", &port.to_string()],
+    );
+    let admin = cluster.folder.path().join("secrets/admin.properties");
+    let as_admin = |arguments: &[&str], servers: &str, input: &str| {
+        let flags = ["-b", servers, "--command-config", admin.to_str().unwrap()];
+        run_connected(&[arguments, &flags].concat(), input).ok()
+    };
+    as_admin(&["produce", "kept"], &cluster.servers, "one\n");
+    cluster.tell(&["add", "--voter"]);
+    cluster.tell(&["remove", "1"]);
+    let (code, said, folder) = cluster.stop();
+    assert!(code == Some(0) && said.contains("--command-config"), "{said}");
+
+    let _again = Cluster::start(folder, &[]);
+    let added = format!("localhost:{}", port + 2);
+    assert_eq!(
+        as_admin(
+            &["consume", "kept", "--from-beginning", "--until-end"],
+            &added,
+            ""
+        ),
+        "one\n"
+    );
+    assert_ne!(run(&["topic", "list", "-b", &added], "").code, 0);
+}
+
+#[test]
 fn what_three_nodes_have_acknowledged_outlives_each_of_them() {
     let port = free_port();
     let made = Cluster::start(tempfile::tempdir().unwrap(), &["3", "--port", &port.to_string()]);

@@ -369,10 +369,10 @@ impl TwoDisks {
 /// A port that is free, as are those of a cluster of four from there. It lies below those that the system gives to connections,
 /// which would take it while a node is restarted.
 pub(crate) fn free_port() -> u16 {
-    let firsts = (10_000..25_000_u16).filter(|first| first % 300 < 100 && first.is_multiple_of(4));
+    let firsts = (10_000..25_000_u16).filter(|first| first % 400 < 100 && first.is_multiple_of(4));
     let is_free = |&first: &u16| {
         // Asked by connecting: a socket that is bound here may live on in a child that another test is just starting.
-        let mut ports = (0..4).flat_map(|id| [first + id, first + 100 + id, first + 200 + id]);
+        let mut ports = (0..4).flat_map(|id| [0, 100, 200, 300].map(|offset| first + offset + id));
         claim(first) && ports.all(|port| TcpStream::connect(("127.0.0.1", port)).is_err())
     };
     // Not those of the process that has just ended.

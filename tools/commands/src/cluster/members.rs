@@ -2,6 +2,8 @@
 //!
 //! Each step of a removal can be done again: one that was cut short goes on with the same command.
 
+use std::ffi::OsString;
+use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
@@ -18,6 +20,7 @@ use crate::balancing::brokers::{self, BrokerCommand};
 use crate::connect::Connect;
 use crate::local_cluster::folder::{self, DISKS_MAX, Newcomer};
 use crate::local_cluster::node::{self, Node};
+use crate::local_cluster::secured::admin_file;
 use crate::local_cluster::server;
 
 /// For how long a new node is waited for.
@@ -47,12 +50,12 @@ pub struct RemoveArgs {
 pub(super) fn add(args: &AddArgs) -> anyhow::Result<()> {
     let dir = &args.folder.data_dir;
     let nodes = folder::chosen(dir, &[])?;
-    let mut configs = folder::configs(&nodes)?;
+    let configs = folder::configs(&nodes)?;
     if args.voter && configs.iter().any(|config| !config.quorum.voters.is_empty()) {
         return Err(fixed_voters().into());
     }
     with_runtime(async {
-        let client = connect(&nodes, &configs).await?;
+        let client = connect(dir, &nodes, &configs).await?;
         let taken = client.describe_cluster().await?.nodes;
         let newcomer = Newcomer {
             above: taken.iter().map(|it| it.broker.id).max().unwrap_or(0),
@@ -62,8 +65,7 @@ pub(super) fn add(args: &AddArgs) -> anyhow::Result<()> {
         let new = folder::add(dir, &nodes, &configs, &newcomer)?;
         let config = folder::config(&new)?;
         let address = server(&config).unwrap_or_default();
-        configs.push(config);
-        folder::format_new(dir, &configs)?;
+        folder::format_new(dir)?;
         new.spawn()?;
         let began = Instant::now();
         while !has_come(&client, new.id, args).await {
@@ -122,19 +124,19 @@ pub(super) fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
         return Err(fixed_voters().into());
     }
     with_runtime(async {
-        let client = connect(&others, &configs).await?;
+        let client = connect(dir, &others, &configs).await?;
         let servers = client.config().bootstrap_servers.join(",");
         let registered = client.describe_cluster().await?.nodes;
         let is_registered = registered.iter().any(|it| it.broker.id == id);
         if is_registered {
-            broker("drain", id, &servers).await?;
+            broker("drain", id, dir, &servers).await?;
         }
         if client.remove_voter(id).await? {
             output::line(&format!("removed node {id} from the voters"))?;
         }
         node::stop(&leaving)?;
         if is_registered {
-            broker("remove", id, &servers).await?;
+            broker("remove", id, dir, &servers).await?;
         }
         match client.unregister_controller(id).await {
             Err(error) if error.code() == Some(ErrorCode::ControllerIdNotRegistered) => {}
@@ -149,20 +151,25 @@ pub(super) fn remove(args: &RemoveArgs) -> anyhow::Result<()> {
 }
 
 /// Does what `gracchus broker WHAT ID` does.
-async fn broker(what: &str, id: i32, servers: &str) -> anyhow::Result<()> {
+async fn broker(what: &str, id: i32, dir: &Path, servers: &str) -> anyhow::Result<()> {
     #[derive(Parser)]
     struct Line {
         #[command(subcommand)]
         command: BrokerCommand,
     }
-    let mut line = Line::try_parse_from(["broker", what, id.to_string().as_str(), "-b", servers])?;
+    let mut arguments =
+        Vec::from(["broker", what, id.to_string().as_str(), "-b", servers].map(OsString::from));
+    if let Some(file) = admin_file(dir) {
+        arguments.extend(["--command-config".into(), file.into()]);
+    }
+    let mut line = Line::try_parse_from(arguments)?;
     if let BrokerCommand::Drain(drain) = &mut line.command {
         drain.is_part_of_removal = true;
     }
     brokers::run(line.command).await
 }
 
-async fn connect(nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<Client> {
+async fn connect(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<Client> {
     anyhow::ensure!(
         nodes.iter().any(|node| node.running().is_some()),
         "the cluster is not running; start it with `gracchus cluster up`"
@@ -170,7 +177,8 @@ async fn connect(nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<Clien
     let servers: Vec<String> = configs.iter().filter_map(server).collect();
     let connect = Connect {
         bootstrap_server: Some(servers.join(",")),
-        command_config: std::env::var_os("GRACCHUS_COMMAND_CONFIG").map(Into::into),
+        command_config: admin_file(dir)
+            .or_else(|| std::env::var_os("GRACCHUS_COMMAND_CONFIG").map(Into::into)),
         ..Connect::default()
     };
     connect.client().await

@@ -38,9 +38,6 @@ pub enum ClusterCommand {
     /// ACLs. Shows a plan first, and can be run again. Exits with 3 if the cluster refused some items.
     Restore(crate::bucket::RestoreClusterArgs),
     /// Run a local multi-node cluster until Ctrl-C
-    #[command(
-        after_help = "It has no TLS or SASL. For a secured cluster, see `gracchus storage format --secure`."
-    )]
     ///
     /// The first run creates the cluster; later runs reuse its data. Stop, kill and start its nodes from
     /// another terminal.
@@ -91,8 +88,7 @@ pub fn run(command: ClusterCommand) -> anyhow::Result<()> {
         ClusterCommand::Up(args) => up::run(&args),
         ClusterCommand::Start(args) => {
             let chosen = folder::chosen(&args.folder.data_dir, &args.ids)?;
-            let dir = &args.folder.data_dir;
-            folder::format_new(dir, &folder::configs(&folder::nodes(dir)?)?)?;
+            folder::format_new(&args.folder.data_dir)?;
             node::start(&chosen)
         }
         ClusterCommand::Stop(args) => node::stop(&folder::chosen(&args.folder.data_dir, &args.ids)?),

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use broker::config::NodeConfig;
 use clap::Args;
-use client::{Client, ClientConfig};
+use client::{Client, ClientConfig, SettingTarget as _};
 use gracchus_terminal::failure::Usage;
 use gracchus_terminal::output;
 use gracchus_terminal::runtime::with_runtime;
@@ -19,8 +19,10 @@ use model::counted;
 use rustix::process::{Pid, Signal};
 use tokio::time::sleep;
 
+use crate::connect::Connect;
 use crate::local_cluster::folder::{self, DISKS_MAX, NODES_MAX};
 use crate::local_cluster::node::Node;
+use crate::local_cluster::secured::{Security, admin_file};
 use crate::local_cluster::{FOLDER, server};
 
 const NODES: u16 = 3;
@@ -51,6 +53,10 @@ pub struct UpArgs {
     /// Number of log directories per node of a new cluster [default: 1]
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=i64::from(DISKS_MAX)))]
     disks: Option<u16>,
+    /// Create the cluster with TLS, SCRAM, an authorizer and the super user admin, whose client properties are
+    /// in DIR/secrets/admin.properties; inter-broker ports add 300
+    #[arg(long)]
+    secure: bool,
 }
 
 pub(crate) fn run(args: &UpArgs) -> anyhow::Result<()> {
@@ -62,7 +68,7 @@ pub(crate) fn run(args: &UpArgs) -> anyhow::Result<()> {
             node.check_ports(config)?;
         }
     }
-    folder::format_new(&args.data_dir, &configs)?;
+    folder::format_new(&args.data_dir)?;
     with_runtime(serve(&args.data_dir, &nodes, &configs))
 }
 
@@ -72,10 +78,22 @@ impl UpArgs {
         let known = folder::nodes(&self.data_dir)?;
         if known.is_empty() {
             let (count, port) = (self.count.unwrap_or(NODES), self.port.unwrap_or(PORT));
-            folder::check_ports(count, port)?;
-            return folder::make(&self.data_dir, count, port, self.disks.unwrap_or(1));
+            let security = if self.secure {
+                Security::Secured
+            } else {
+                Security::Plaintext
+            };
+            folder::check_ports(count, port, security)?;
+            return folder::make(&self.data_dir, count, port, self.disks.unwrap_or(1), security);
         }
         let dir = self.data_dir.display();
+        if self.secure && Security::of(&self.data_dir) == Security::Plaintext {
+            let text = format!(
+                "cannot apply --secure: {dir} already has a cluster that was created without it; specify \
+                 another directory with -d, or see docs/operations/securing-an-existing-cluster.md"
+            );
+            return Err(Usage(text).into());
+        }
         if self.count.is_some_and(|count| usize::from(count) != known.len()) {
             let text = format!(
                 "{dir} already has a cluster of {}; omit the node count to reuse it (`gracchus cluster add` \
@@ -110,16 +128,13 @@ impl UpArgs {
 /// Runs the nodes until a signal comes.
 async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Result<()> {
     let mut signals = StopSignals::listen()?;
+
+    let servers: Vec<String> = configs.iter().filter_map(server).collect();
+    let client = client(dir, &servers)?;
     let mut watched = Vec::new();
     for node in nodes {
         watched.push(Watched::start(node)?);
     }
-    let servers: Vec<String> = configs.iter().filter_map(server).collect();
-    let client = Client::new(ClientConfig {
-        bootstrap_servers: servers.clone(),
-        client_id: "gracchus-cluster".to_owned(),
-        ..ClientConfig::default()
-    })?;
     let mut ready = std::pin::pin!(all_serve(&client, nodes.len()));
     let mut is_ready = false;
     loop {
@@ -138,6 +153,10 @@ async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Re
                 if !consoles.is_empty() {
                     eprintln!("console: {consoles}");
                 }
+                if let Some(file) = admin_file(dir) {
+                    eprintln!("connect with --command-config {}", file.display());
+                    eprintln!("sign in to the console as admin, with the password in that file");
+                }
             }
             () = sleep(TICK) => {
                 follow(dir, &mut watched);
@@ -153,6 +172,24 @@ async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Re
     follow(dir, &mut watched);
     stop(&mut watched).await;
     Ok(())
+}
+
+fn client(dir: &Path, servers: &[String]) -> anyhow::Result<Client> {
+    let mut config = ClientConfig {
+        client_id: "gracchus-cluster".to_owned(),
+        ..ClientConfig::default()
+    };
+    let admin = Connect {
+        command_config: admin_file(dir),
+        ..Connect::default()
+    };
+    for (key, value) in admin.in_file()? {
+        if config.knows(&key) {
+            config.apply(&key, &value)?;
+        }
+    }
+    config.bootstrap_servers = servers.to_vec();
+    Ok(Client::new(config)?)
 }
 
 /// Takes notice of the nodes that another terminal has added or removed.
@@ -396,6 +433,7 @@ mod tests {
             data_dir: folder.path().join("c"),
             port,
             disks: None,
+            secure: false,
         };
         assert_eq!(args(Some(2), Some(9500)).nodes().unwrap().len(), 2);
         assert_eq!(args(None, None).nodes().unwrap().len(), 2);
@@ -403,5 +441,16 @@ mod tests {
         let refused = |count, port| args(count, port).nodes().unwrap_err().to_string();
         assert!(refused(Some(3), None).contains("has a cluster of 2 nodes"));
         assert!(refused(None, Some(9501)).contains("different ports"));
+        let secured = UpArgs {
+            secure: true,
+            ..args(None, None)
+        };
+        assert!(
+            secured
+                .nodes()
+                .unwrap_err()
+                .to_string()
+                .contains("cannot apply --secure")
+        );
     }
 }

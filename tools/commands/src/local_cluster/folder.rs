@@ -7,12 +7,13 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use broker::config::{Changes, Given, NodeConfig, WebConfig, read_file, rewrite};
-use broker::format::{FormatOptions, IfFormatted, InitialControllers, format, new_id};
+use broker::format::{FormatOptions, IfFormatted, InitialControllers, format, new_id, secure};
 use gracchus_terminal::failure::Usage;
 use model::property_line;
 use storage::{Disk, RealDisk};
 
 use super::node::Node;
+use super::secured::{self, Security};
 use crate::clock::now_ms;
 use crate::node_config::{described, identity};
 
@@ -22,6 +23,8 @@ const HOST: &str = "localhost";
 const CONTROLLERS_ABOVE: u16 = 100;
 /// The offsets to the ports of the console, the schema registry and the REST proxy.
 const CONSOLES_ABOVE: u16 = 200;
+/// The offset to the inter-broker listener, which only a secured cluster has.
+const INTER_BROKER_ABOVE: u16 = 300;
 
 /// With more nodes, broker and controller ports would overlap.
 pub(crate) const NODES_MAX: u16 = 99;
@@ -81,9 +84,29 @@ pub(crate) fn chosen(folder: &Path, ids: &[i32]) -> anyhow::Result<Vec<Node>> {
     Ok(nodes)
 }
 
+/// The offset from a broker's port to the node's highest.
+fn highest_offset(security: Security) -> u16 {
+    match security {
+        Security::Plaintext => CONSOLES_ABOVE,
+        Security::Secured => INTER_BROKER_ABOVE,
+    }
+}
+
+/// The listeners of the broker at `port`. Formatting gives those of a secured cluster their protocols.
+fn broker_listeners(port: u16, security: Security) -> String {
+    match security {
+        Security::Plaintext => format!("PLAINTEXT://{HOST}:{port}"),
+        Security::Secured => format!(
+            "CLIENTS://{HOST}:{port},BROKERS://{HOST}:{}",
+            port + INTER_BROKER_ABOVE
+        ),
+    }
+}
+
 /// Checks that a new cluster's ports are free, before its configuration fixes them.
-pub(crate) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
-    let steps = (0..count).flat_map(|step| [step, step + CONTROLLERS_ABOVE, step + CONSOLES_ABOVE]);
+pub(crate) fn check_ports(count: u16, port: u16, security: Security) -> anyhow::Result<()> {
+    let offsets = [0, CONTROLLERS_ABOVE, CONSOLES_ABOVE, highest_offset(security)];
+    let steps = (0..count).flat_map(|step| offsets.map(|offset| step + offset));
     for port in steps.filter_map(|step| port.checked_add(step)) {
         let bound = std::net::TcpListener::bind((HOST, port));
         if bound.is_err_and(|error| error.kind() == std::io::ErrorKind::AddrInUse) {
@@ -97,8 +120,14 @@ pub(crate) fn check_ports(count: u16, port: u16) -> anyhow::Result<()> {
 }
 
 /// Writes the configurations of `count` nodes, with broker ports from `port` and `disks` log directories each.
-pub(crate) fn make(folder: &Path, count: u16, port: u16, disks: u16) -> anyhow::Result<Vec<Node>> {
-    let last = u32::from(port) + u32::from(CONSOLES_ABOVE) + u32::from(count);
+pub(crate) fn make(
+    folder: &Path,
+    count: u16,
+    port: u16,
+    disks: u16,
+    security: Security,
+) -> anyhow::Result<Vec<Node>> {
+    let last = u32::from(port) + u32::from(highest_offset(security)) + u32::from(count);
     if port == 0 || last > u32::from(u16::MAX) {
         let text = format!(
             "invalid --port {port}: the cluster needs the ports {port} to {last}; choose another port"
@@ -114,10 +143,11 @@ pub(crate) fn make(folder: &Path, count: u16, port: u16, disks: u16) -> anyhow::
         );
         return Err(Usage(text).into());
     }
+    security.record(&folder)?;
     for id in 1..=count {
         let node = Node::new(id.into(), folder.join(format!("{NODE}{id}")));
         std::fs::create_dir_all(&node.dir)?;
-        let settings = settings(&node, count, port, disks);
+        let settings = settings(&node, count, port, disks, security);
         std::fs::write(node.properties(), settings)
             .with_context(|| format!("cannot write {}", node.properties().display()))?;
     }
@@ -125,7 +155,7 @@ pub(crate) fn make(folder: &Path, count: u16, port: u16, disks: u16) -> anyhow::
 }
 
 /// The `server.properties` of one node, with replication factors that fit the node count.
-fn settings(node: &Node, count: u16, port: u16, disks: u16) -> String {
+fn settings(node: &Node, count: u16, port: u16, disks: u16, security: Security) -> String {
     let broker = |id: u16| port + id - 1;
     let controller = |id: u16| broker(id) + CONTROLLERS_ABOVE;
     let id = u16::try_from(node.id).unwrap_or(1);
@@ -141,8 +171,8 @@ fn settings(node: &Node, count: u16, port: u16, disks: u16) -> String {
         (
             "listeners",
             &format!(
-                "PLAINTEXT://{HOST}:{},CONTROLLER://{HOST}:{}",
-                broker(id),
+                "{},CONTROLLER://{HOST}:{}",
+                broker_listeners(broker(id), security),
                 controller(id)
             ),
         ),
@@ -161,6 +191,10 @@ fn settings(node: &Node, count: u16, port: u16, disks: u16) -> String {
         ("group.initial.rebalance.delay.ms", "0"),
     ] {
         let _ = write!(text, "{}", property_line(key, value));
+    }
+    if security == Security::Secured {
+        text += "inter.broker.listener.name=BROKERS\n\
+                 listener.security.protocol.map=CLIENTS:PLAINTEXT,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT\n";
     }
     for key in WebConfig::KEYS {
         let _ = write!(text, "{}", property_line(key, &console_of(broker(id))));
@@ -207,12 +241,13 @@ pub(crate) fn add(
     let id = ids.find(|id| !folder.join(format!("{REMOVED}{id}")).exists());
     let id = id.with_context(|| format!("a local cluster is limited to node ids up to {NODES_MAX}"))?;
     let own = model.advertised.first().map_or(0, |told| i32::from(told.port));
-    let highest = u16::try_from(own + id - first.id + i32::from(CONSOLES_ABOVE));
-    let port = highest.context("no ports available above the cluster's ports")? - CONSOLES_ABOVE;
+    let security = Security::of(&folder);
+    let highest = u16::try_from(own + id - first.id + i32::from(highest_offset(security)));
+    let port = highest.context("no ports available above the cluster's ports")? - highest_offset(security);
     let controller = port + CONTROLLERS_ABOVE;
-    check_ports(1, port)?;
+    check_ports(1, port, security)?;
     let node = Node::new(id, folder.join(format!("{NODE}{id}")));
-    let (mut roles, mut listeners) = ("broker".to_owned(), format!("PLAINTEXT://{HOST}:{port}"));
+    let (mut roles, mut listeners) = ("broker".to_owned(), broker_listeners(port, security));
     if newcomer.is_voter {
         roles += ",controller";
         listeners += &format!(",CONTROLLER://{HOST}:{controller}");
@@ -265,19 +300,25 @@ pub(crate) fn configs(nodes: &[Node]) -> anyhow::Result<Vec<NodeConfig>> {
 }
 
 /// Formats the unformatted nodes, with the cluster id of the formatted ones.
-pub(crate) fn format_new(folder: &Path, configs: &[NodeConfig]) -> anyhow::Result<()> {
+pub(crate) fn format_new(folder: &Path) -> anyhow::Result<()> {
+    let nodes = nodes(folder)?;
+    let configs = configs(&nodes)?;
     let known = configs
         .iter()
         .flat_map(|config| &config.log_dirs)
         .find_map(|dir| identity(dir));
     let noted = folder.join(FIRST_VOTERS);
     if known.is_none() && configs.iter().all(|config| config.quorum.voters.is_empty()) {
-        std::fs::write(&noted, first_voters(configs)?)?;
+        std::fs::write(&noted, first_voters(&configs)?)?;
         std::fs::File::open(&noted)?.sync_all()?;
     }
     let first_voters = std::fs::read_to_string(&noted).ok();
+    let is_secured = Security::of(folder) == Security::Secured;
+    let needs_securing = is_secured && (known.is_none() || first_voters.is_some());
     let cluster_id = match known {
         Some(known) => known.cluster_id,
+        // The secrets have the id.
+        None if is_secured => String::new(),
         None => new_id()?.to_string(),
     };
     let options = FormatOptions {
@@ -288,7 +329,16 @@ pub(crate) fn format_new(folder: &Path, configs: &[NodeConfig]) -> anyhow::Resul
         ..FormatOptions::standalone(cluster_id)
     };
     let disk: Arc<dyn Disk> = Arc::new(RealDisk);
-    for config in configs {
+    for (node, config) in nodes.iter().zip(&configs) {
+        if needs_securing {
+            let (given, securing) = (Given::in_file(&node.properties())?, secured::securing(folder)?);
+            let secured = secure(&disk, &given, config, options.clone(), &securing)?;
+            crate::secure::finish(&disk, &node.properties(), &secured)?;
+            continue;
+        }
+        if is_secured {
+            secured::create_log_dirs(config)?;
+        }
         format(&disk, config, &options, now_ms())?;
     }
     // From now on, an empty disk must not be formatted as an initial voter.
@@ -331,7 +381,7 @@ mod tests {
                 .to_string()
                 .contains("cluster up")
         );
-        let made = make(&folder, 3, 9092, 2).unwrap();
+        let made = make(&folder, 3, 9092, 2, Security::Plaintext).unwrap();
         let configs: Vec<_> = made.iter().map(|node| config(node).unwrap()).collect();
         for (config, port) in configs.iter().zip(9092..) {
             assert_eq!(config.advertised[0].port, port);
@@ -341,7 +391,7 @@ mod tests {
             let own = config.advertised_controllers[0].port;
             assert!(config.quorum.bootstrap_servers.iter().any(|it| it.port == own));
         }
-        format_new(&folder, &configs).unwrap();
+        format_new(&folder).unwrap();
         let meta = |node: &Node| identity(&node.dir.join("data")).unwrap();
         let id = |node: &Node| meta(node).cluster_id;
         let disk = meta(&made[1]).directory_id;
@@ -349,7 +399,7 @@ mod tests {
         assert!(ids[0] == ids[1] && ids[1] == ids[2], "{ids:?}");
         // A node with a new disk joins the others again.
         std::fs::remove_dir_all(made[1].dir.join("data")).unwrap();
-        format_new(&folder, &configs).unwrap();
+        format_new(&folder).unwrap();
         assert_eq!(id(&made[1]), ids[0]);
         assert_ne!(
             meta(&made[1]).directory_id,
@@ -369,7 +419,9 @@ mod tests {
     fn a_cluster_without_room_for_its_ports_is_refused() {
         let folder = tempfile::tempdir().unwrap();
         for port in [0, 65_500] {
-            let error = make(folder.path(), 3, port, 1).unwrap_err().to_string();
+            let error = make(folder.path(), 3, port, 1, Security::Plaintext)
+                .unwrap_err()
+                .to_string();
             assert!(error.contains("choose another"), "{error}");
         }
         assert!(nodes(folder.path()).unwrap().is_empty());

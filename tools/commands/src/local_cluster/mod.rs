@@ -2,6 +2,7 @@
 
 pub(crate) mod folder;
 pub(crate) mod node;
+pub(crate) mod secured;
 
 use broker::config::{Endpoint, NodeConfig};
 

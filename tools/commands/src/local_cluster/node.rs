@@ -153,13 +153,14 @@ fn end(nodes: &[Node], signal: Signal, what: &str) -> anyhow::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::local_cluster::secured::Security;
 
     #[test]
     fn a_port_that_is_held_a_moment_longer_is_waited_for() {
         let holder = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let port = holder.local_addr().unwrap().port();
         let dir = tempfile::tempdir().unwrap();
-        let nodes = folder::make(dir.path(), 1, port, 1).unwrap();
+        let nodes = folder::make(dir.path(), 1, port, 1, Security::Plaintext).unwrap();
         let mut config = folder::config(&nodes[0]).unwrap();
         config.listeners.retain(|it| it.endpoint.port == port);
         let held = once_free(&config, 2, || {});
