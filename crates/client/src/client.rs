@@ -553,12 +553,8 @@ impl Client {
         request: &R,
         read: impl Fn(R::Response) -> Result<T, BrokerError>,
     ) -> Result<T, ClientError> {
-        self.retry(what, || async {
-            let connection = self.to_controller().await?;
-            let response = connection.call(request, self.config().request_timeout).await?;
-            read(response).map_err(|error| ClientError::broker(what, error))
-        })
-        .await
+        self.call_with_retries(what, || self.to_controller(), request, read)
+            .await
     }
 
     /// The same for a query, on a connection of its own: while there is no controller it must not hold up other calls.
@@ -568,13 +564,26 @@ impl Client {
         request: &R,
         read: impl Fn(R::Response) -> Result<T, BrokerError>,
     ) -> Result<T, ClientError> {
-        self.retry(what, || async {
+        let connect = || async {
             // Every broker of a cluster with a quorum forwards, and the one that is named as controller may be paused.
             let via = match R::API_KEY == wire::ApiKey::DescribeQuorum && !self.asks_controllers() {
                 true => self.to_any().await?,
                 false => self.to_controller().await?,
             };
-            let connection = self.to_address(via.address(), Use::Forwarded).await?;
+            self.to_address(via.address(), Use::Forwarded).await
+        };
+        self.call_with_retries(what, connect, request, read).await
+    }
+
+    async fn call_with_retries<R: Request, T, C: Future<Output = Result<Connection, ClientError>>>(
+        &self,
+        what: &str,
+        connect: impl Fn() -> C,
+        request: &R,
+        read: impl Fn(R::Response) -> Result<T, BrokerError>,
+    ) -> Result<T, ClientError> {
+        self.retry(what, || async {
+            let connection = connect().await?;
             let response = connection.call(request, self.config().request_timeout).await?;
             read(response).map_err(|error| ClientError::broker(what, error))
         })
