@@ -6,9 +6,8 @@ import { reasons } from "./pages/registry";
 import {
   ALWAYS_RENDERED,
   type Brief,
-  BriefPlan,
   type Column,
-  Dialog,
+  PlannedForm,
   PlanDialog,
   type Shown,
   StalePlan,
@@ -109,6 +108,7 @@ async function brief(change: Change): Promise<Brief> {
     ...shown([plan]),
     steps: [plan.title, ...told],
     table: offsetsTable(plan.offsets),
+    isAbridged: told !== steps,
     apply: () => applied([plan]),
   };
 }
@@ -189,33 +189,24 @@ export function ChangeForm({ title, change, onClose, onDone, wide, children }: F
     onClose();
     onDone?.();
   };
-  const actions = (
-    <>
-      <button type="button" onClick={onClose}>
-        Cancel
-      </button>
-      <button className="primary" disabled={!change}>
-        Review
-      </button>
-    </>
-  );
   return (
-    <Dialog
+    <PlannedForm
       title={title}
       wide={wide}
+      fields={change && !isReviewed ? JSON.stringify(change) : null}
+      disabled={!change}
+      plan={() => brief(change!)}
+      onReview={() => change && propose(title, change, done)}
+      onDone={done}
       onClose={onClose}
-      onSubmit={() => change && propose(title, change, done)}
-      beneath={
-        <BriefPlan
-          actions={actions}
-          fields={change && !isReviewed ? JSON.stringify(change) : null}
-          plan={() => brief(change!)}
-          onDone={done}
-        />
+      actions={
+        <button type="button" onClick={onClose}>
+          Cancel
+        </button>
       }
     >
       {children}
-    </Dialog>
+    </PlannedForm>
   );
 }
 

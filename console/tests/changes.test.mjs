@@ -127,7 +127,7 @@ drive("a topic gets a copy on each broker", async (page) => {
   await press(page.locator(".page-head"), "Reassign");
   await dialog(page).getByRole("checkbox").first().waitFor();
   const brokers = await dialog(page).getByRole("checkbox").count();
-  if (brokers === 1) return assert(await dialog(page).getByRole("button", { name: "Review" }).isDisabled());
+  if (brokers === 1) return assert(await dialog(page).getByRole("button", { name: "Apply" }).isDisabled());
   await fill(page, { "Replication factor": String(brokers) });
   await apply(page);
   await page.getByText(`${2 * brokers} of ${2 * brokers}`).waitFor();

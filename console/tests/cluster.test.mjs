@@ -1,6 +1,6 @@
 // Groups of every kind, transactions, and the nodes themselves, each in a state that was really brought about.
 import assert from "node:assert/strict";
-import { apply, cluster, drive, fact, fill, follow, look, onCluster, press, row, tab } from "./drive.mjs";
+import { apply, cluster, dialog, drive, fact, fill, follow, look, onCluster, press, row, tab } from "./drive.mjs";
 import { NODES, eventually } from "./nodes.mjs";
 import { hang, joinStreams } from "./wire.mjs";
 
@@ -72,8 +72,9 @@ drive("groups of every kind show members and lag, and a reset is previewed", asy
   await fact(page, "Lag", "20");
   await press(page, "Reset offsets");
   await fill(page, { "Reset to": "shift", Records: "-4" });
-  await press(page, "Review");
-  await row(page, /^work-01062024$/).waitFor();
+  await press(page, "Apply…");
+  await page.getByText("What will happen").waitFor();
+  await row(dialog(page), /^work-01062024$/).waitFor();
   await look(page, "reset");
   await apply(page, "resting");
   await fact(page, "Lag", "24");

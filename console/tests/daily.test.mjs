@@ -34,10 +34,10 @@ drive("a form applies what can be undone, and nothing else", async (page) => {
   await dialog(page).getByText("invalid value for retention.ms").waitFor();
   await fill(page, { Value: "1 h" });
   await page.getByText("→ 3600000").waitFor();
-  assert.equal(await page.getByRole("button", { name: "Apply now" }).count(), 0);
+  assert.equal(await dialog(page).locator("[type=submit]").textContent(), "Apply…");
   await look(page, "brief-plan");
   await fill(page, { Value: "30d" });
-  await press(page, "Apply now");
+  await press(page, "Apply");
   await fact(page, "Retention", "30 d");
 });
 
@@ -64,7 +64,7 @@ drive("a new message begins as an example of the topic's schema", async (page) =
     await press(page, "Produce");
     await page.getByText("Write 1 message").waitFor();
     assert.deepEqual(JSON.parse(await dialog(page).getByLabel("Value", { exact: true }).inputValue()), { cents: 0 });
-    await press(page, "Produce now");
+    await press(dialog(page), "Produce");
     await page.getByText("6 messages").waitFor();
   }
 });
@@ -120,9 +120,32 @@ drive("a plan that somebody has overtaken is made anew, and not applied", async 
   await change({ kind: "alter_settings", owner: { kind: "topic", name: topic }, settings: { "retention.ms": "-1" } });
   const kept = async () => (await (await page.request.get(`/api/topic?name=${topic}`)).json()).topic.settings;
   while ((await kept())["retention.ms"] !== "-1");
-  await press(page, "Apply now");
+  await press(page, "Apply");
   await page.getByText("No changes applied").waitFor();
   await page.getByText("permanently deleted").waitFor();
-  assert.equal(await page.getByRole("button", { name: "Apply now" }).count(), 0);
+  assert.equal(await dialog(page).locator("[type=submit]").textContent(), "Apply…");
   assert.equal((await kept())["retention.ms"], "-1");
+});
+
+drive("Enter before the preview still asks for a confirmation of a loss", async (page) => {
+  await page.goto(`topics/${await orders()}`);
+  await page.getByTitle("Change retention.ms").click();
+  await fill(page, { Value: "1h" });
+  await page.keyboard.press("Enter");
+  await page.getByLabel("This cannot be undone").waitFor();
+});
+
+drive("a double click produces once", async (page) => {
+  const topic = await orders();
+  await page.goto(`topics/${topic}`);
+  await press(page, "Produce");
+  await fill(page, { Value: "once" });
+  await dialog(page).locator("[type=submit]").dblclick();
+  await page.getByText("6 messages").waitFor();
+  assert.equal((await cluster.consume(topic)).length, 6);
+});
+
+drive("the metadata version is named by its release", async (page) => {
+  await page.goto("cluster");
+  await page.getByText("4.4-IV2 (33)").waitFor();
 });

@@ -81,6 +81,18 @@ export async function apply(page, name) {
   const review = dialog(page).getByRole("button", { name: "Review" });
   await dialog(page).waitFor();
   if (await review.count()) await review.click();
+  const preview = dialog(page).getByRole("group", { name: "Preview" });
+  if (await preview.count()) {
+    await preview.and(page.locator("[aria-busy=false]")).locator("p:not(.muted)").first().waitFor();
+    const submit = dialog(page).locator("[type=submit]");
+    const [text, label] = [await preview.textContent(), await submit.textContent()];
+    await submit.click();
+    if (!label.endsWith("…")) {
+      assert(!name, "the change was applied without a confirmation");
+      await preview.waitFor({ state: "detached" });
+      return text;
+    }
+  }
   await page.getByText("What will happen").waitFor();
   const text = await dialog(page).innerText();
   if (name) {

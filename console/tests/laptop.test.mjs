@@ -70,9 +70,10 @@ drive("the command line and the console produce each other's exports, byte for b
 drive("the example of an Avro schema is valid, and its command names the cluster", async (page) => {
   await page.goto("topics/payments");
   await press(page, "Produce");
-  await page.getByRole("button", { name: "Produce now" }).waitFor();
+  await page.getByText("Write 1 message").waitFor();
+  assert.deepEqual(await dialog(page).locator(".dialog-foot button").allTextContents(), ["Copy command", "Produce"]);
   await look(page, "laptop-produce");
-  await press(page, "Review");
+  await page.getByText("Equivalent command").click();
   await page.getByText(`--bootstrap-server 127.0.0.1:${cluster.nodes[0].port}`).waitFor();
   await page.getByText('"value_json":{').waitFor();
 });
@@ -96,7 +97,7 @@ drive("the preview of a reset is a table of all six partitions, above one footer
   assert.deepEqual(await dialog(page).locator(".dialog-foot button").allTextContents(), [
     "Copy command",
     "Cancel",
-    "Review",
+    "Apply…",
   ]);
   await look(page, "laptop-reset");
 });

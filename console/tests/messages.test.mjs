@@ -259,11 +259,10 @@ drive("the keyboard alone leads to a message, and produces one", async (page) =>
   await keys("ArrowDown", "Enter");
   await page.getByText("No messages").waitFor();
   await keys("n", "k", "Tab", "Tab", ..."by hand");
-  for (let n = 0; n < 20 && !(await page.locator("button:focus", { hasText: "Review" }).count()); n++)
+  for (let n = 0; n < 20 && !(await page.locator("button:focus", { hasText: "Produce" }).count()); n++)
     await keys("Tab");
   await keys("Enter");
-  await page.locator("button:focus", { hasText: "Produce" }).waitFor();
-  await keys("Enter");
+
   await first(page, "by hand");
   await keys("j", "Enter");
   await pane(page).getByText("by hand").waitFor();

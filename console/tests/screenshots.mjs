@@ -79,7 +79,7 @@ try {
       () => page.locator('[aria-rowindex="4"] .key').click(),
     ],
     ["group", "groups/billing", () => page.locator("canvas").waitFor()],
-    ["plan", "groups/billing", () => press("Reset offsets").then(() => press("Review"))],
+    ["plan", "groups/billing", () => press("Reset offsets").then(() => press("Apply…"))],
     ["flow", "flow", () => page.getByText("storefront").waitFor()],
     ["broker", "cluster/2", () => page.locator("canvas").first().waitFor()],
     [

@@ -95,9 +95,9 @@ drive("who may read one topic sees no other, and changes nothing", async (page) 
   await page.keyboard.press("Escape");
   await page.keyboard.press("n");
   await fill(page, { Value: "by bob" });
-  await press(page, "Review");
+  await press(dialog(page), "Produce");
   await page.getByText("requires Write on topic").waitFor();
-  assert(await dialog(page).getByRole("button", { name: "Produce" }).isDisabled());
+
   await page.goto("topics/salaries");
   await page.getByText("Access denied").waitFor();
   await audited("User:bob", "salaries");

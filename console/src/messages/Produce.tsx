@@ -4,7 +4,7 @@ import { get, post, useGet } from "../api";
 import type { Account, Detail, Draft, DraftHeader, Encoding, Input, Shown, WritePlan } from "../api/messages";
 import { bytes, count, plural, sum } from "../format";
 import { type Version, versionPath } from "../pages/registry";
-import { type Brief, BriefPlan, Checkbox, Dialog, Notice, PlanDialog, Select, TextArea, TextField } from "../ui";
+import { type Brief, Checkbox, Notice, PlanDialog, PlannedForm, Select, TextArea, TextField } from "../ui";
 import { example } from "./example";
 import { FileField } from "./FileField";
 import { exportedLine, exportedPart, splitWarnings, type Written } from "./lines";
@@ -208,27 +208,20 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
     }));
   // The partition of the original is that of its key in its topic.
   const unpinned = draft.partition === first.partition ? { partition: null } : {};
-  const actions = (
-    <>
-      <Checkbox label="Keep dialog open" value={stays} onChange={setStays} />
-      <button type="submit" className="primary">
-        Review
-      </button>
-    </>
-  );
   const isBegun = original || draft.value.text || draft.value.encoding === "null";
   const fields = isBegun ? JSON.stringify([draft, target, amount]) : null;
-  const beneath = (
-    <BriefPlan verb="Produce" actions={actions} fields={isPlanning ? null : fields} plan={plan} onDone={done} />
-  );
   return (
     <>
-      <Dialog
+      <PlannedForm
         title={original ? "Edit and resend" : "Produce"}
         wide
         onClose={onClose}
-        onSubmit={() => setPlanning(true)}
-        beneath={beneath}
+        verb="Produce"
+        fields={isPlanning ? null : fields}
+        plan={plan}
+        onReview={() => setPlanning(true)}
+        onDone={done}
+        actions={<Checkbox label="Keep dialog open" value={stays} onChange={setStays} />}
       >
         {(original?.key?.masked || original?.value?.masked) && (
           <Notice>Masked fields that you leave unchanged are produced with their original values.</Notice>
@@ -263,7 +256,7 @@ export function Produce({ topic, original, onClose, onDone, onWritten }: Props &
           {!original && <Select label="Messages" value={amount} onChange={setAmount} options={AMOUNTS} />}
         </div>
         {!original && <FileField label="Load value from file" onText={fillText} onBytes={fillBytes} />}
-      </Dialog>
+      </PlannedForm>
       {isPlanning && (
         <PlanDialog
           title={`Produce to ${target}`}

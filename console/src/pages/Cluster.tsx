@@ -1,6 +1,7 @@
 // The nodes: brokers, the quorum, disks, what moves between them, and what this node knows of itself.
 import { Link } from "wouter";
 import type { Broker, ClusterPage as View, Move, Quorum, QuorumReplica, Throttle } from "../api/views";
+import { METADATA_VERSIONS } from "../api/views";
 import { Proposes } from "../changes";
 import { ago, byteRate, bytes, count, plural, sum, time, ids } from "../format";
 import { BrokerLink, TopicLink } from "../links";
@@ -67,6 +68,12 @@ function Offline({ brokers }: { brokers: Broker[] }) {
   );
 }
 
+function withReleaseName(features: View["cluster"]["features"]) {
+  const level = features["metadata.version"] ?? 0;
+  const name = METADATA_VERSIONS[level];
+  return name ? { ...features, "metadata.version": `${name} (${level})` } : features;
+}
+
 function Brokers({ view: { cluster, quorum, log_dirs } }: { view: View }) {
   const state = ({ id, fenced }: Broker) => (
     <>
@@ -96,7 +103,7 @@ function Brokers({ view: { cluster, quorum, log_dirs } }: { view: View }) {
     <>
       <Table label="Brokers" rows={cluster.brokers} columns={columns} rowKey={(row) => String(row.id)} />
       <Section title="Feature levels">
-        <Facts facts={cluster.features} />
+        <Facts facts={withReleaseName(cluster.features)} />
       </Section>
     </>
   );

@@ -1,4 +1,4 @@
-// Every change is shown before it is made: what will happen, what to beware of, and the same as a command line.
+// Every change is planned before it is made: what will happen, what to beware of, and the same as a command line.
 import { useMutation, useQuery } from "@tanstack/react-query";
 import { type ReactNode, useEffect, useId, useRef, useState } from "react";
 import { queries } from "../api";
@@ -36,10 +36,12 @@ export class StalePlan extends Error {
   override message = "No changes applied: the resource changed after the preview. Review the updated preview.";
 }
 
-function useApplied(apply: () => Promise<string>, planAgain: () => unknown, onDone: () => void) {
+/** `apply` gives null if it has left the change to another dialog. */
+function useApplied(apply: () => Promise<string | null>, planAgain: () => unknown, onDone: () => void) {
   return useMutation({
     mutationFn: apply,
     onSuccess: (done) => {
+      if (done === null) return;
       toast(done);
       onDone();
     },
@@ -52,21 +54,41 @@ function useApplied(apply: () => Promise<string>, planAgain: () => unknown, onDo
 /** A plan in a few lines, and what applies just that plan. */
 export interface Brief extends Shown {
   table?: ReactNode;
+  /** Some steps are left out. */
+  isAbridged?: boolean;
   apply: () => Promise<string>;
 }
 
-interface BriefProps {
-  /** All that the fields say. Null while they say nothing that could be done. */
+const needsReview = (brief: Brief): boolean => Boolean(brief.confirm || brief.warnings.length || brief.isAbridged);
+
+interface PlannedFormProps {
+  title: string;
+  wide?: boolean;
+  /** The values of all fields, or null while there is nothing to preview. */
   fields: string | null;
+  disabled?: boolean;
   verb?: string;
   plan: () => Promise<Brief>;
+  /** Opens the whole plan, for a change that needs a confirmation. */
+  onReview: () => void;
   onDone: () => void;
-  /** The form's own buttons, which share the footer. */
+  onClose: () => void;
+  /** What stands beside the submit button. */
   actions: ReactNode;
+  children: ReactNode;
 }
 
-/** The plan of a form's fields while they are filled. What can be undone is applied from here, without a second dialog. */
-export function BriefPlan({ fields, verb = "Apply", plan, onDone, actions }: BriefProps) {
+/** A form that previews its plan. Submitting it applies the plan, unless that has warnings or cannot be undone. */
+export function PlannedForm({
+  fields,
+  disabled,
+  verb = "Apply",
+  plan,
+  onReview,
+  onDone,
+  actions,
+  ...dialog
+}: PlannedFormProps) {
   const ref = useRef<HTMLDivElement>(null);
   const settled = useSettled(fields, 350);
   const planned = useQuery({
@@ -77,41 +99,68 @@ export function BriefPlan({ fields, verb = "Apply", plan, onDone, actions }: Bri
     staleTime: "static",
   });
   const brief = settled === fields ? planned.data : null;
-  const applied = useApplied(async () => (await brief?.apply()) ?? "", planned.refetch, onDone);
-  useEffect(applied.reset, [fields]);
+  // Set at once, unlike the mutation's state, so that a double click submits once.
+
+  const [isWorking, setWorking] = useState(false);
+  const submit = async () => {
+    const current = fields === null ? null : (brief ?? (await plan()));
+    if (!ref.current) return null;
+    if (current && !needsReview(current)) return current.apply();
+    onReview();
+    return null;
+  };
+  const applied = useApplied(() => submit().finally(() => setWorking(false)), planned.refetch, onDone);
+  useEffect(() => (isWorking ? undefined : applied.reset()), [fields]);
   const error = applied.error ?? (settled === fields ? planned.error : null);
-  return (
+  const isBusy = settled !== fields || planned.isFetching;
+  const beneath = (
     <>
-      <div ref={ref} className="brief" tabIndex={0} role="group" aria-label="Preview" aria-live="polite">
+      <div
+        ref={ref}
+        className="brief"
+        tabIndex={0}
+        role="group"
+        aria-label="Preview"
+        aria-live="polite"
+        aria-busy={isBusy}
+      >
         {error && <p className="bad">{error.message}</p>}
-        {brief?.warnings.map((warning, n) => (
-          <p key={n} className="warn">
-            {warning}
-          </p>
-        ))}
-        {brief?.steps.map((step, n) => (
-          <p key={n}>{step}</p>
-        ))}
-        {brief?.table}
-        {!brief && !error && <p className="muted">A preview appears here as you type.</p>}
+        {brief ? <Preview {...brief} /> : !error && <p className="muted">A preview appears here as you type.</p>}
       </div>
       <div className="dialog-foot">
-        <div className="row grow">
-          {brief && !brief.confirm && (
-            <button
-              type="button"
-              className="small"
-              title="Skips the review"
-              disabled={applied.isPending}
-              onClick={() => applied.mutate()}
-            >
-              {verb} now
-            </button>
-          )}
-          {brief?.command && <CopyButton label="Copy command" text={brief.command} />}
-        </div>
+        <div className="row grow">{brief?.command && <CopyButton label="Copy command" text={brief.command} />}</div>
         {actions}
+        <button type="submit" className="primary" disabled={disabled || isWorking}>
+          {brief && needsReview(brief) ? `${verb}…` : verb}
+        </button>
       </div>
+    </>
+  );
+  const onSubmit = () => {
+    setWorking(true);
+    applied.mutate();
+  };
+  return <Dialog {...dialog} beneath={beneath} onSubmit={onSubmit} />;
+}
+
+function Preview({ warnings, steps, table, command }: Brief) {
+  return (
+    <>
+      {warnings.map((warning, n) => (
+        <p key={n} className="warn">
+          {warning}
+        </p>
+      ))}
+      {steps.map((step, n) => (
+        <p key={n}>{step}</p>
+      ))}
+      {table}
+      {command && (
+        <details>
+          <summary>Equivalent command</summary>
+          <code>{command}</code>
+        </details>
+      )}
     </>
   );
 }

@@ -12,6 +12,7 @@ mod error_code;
 mod ids;
 mod java_hash;
 mod json;
+mod metadata_version;
 mod properties;
 pub mod quantity;
 mod shared_map;
@@ -24,6 +25,7 @@ pub use error_code::ErrorCode;
 pub use ids::{BrokerEpoch, BrokerId, LeaderEpoch, Offset, ProducerEpoch, ProducerId};
 pub use java_hash::{java_string_hash, partition_for_id};
 pub use json::write_json_string;
+pub use metadata_version::{METADATA_VERSIONS, metadata_version_name};
 pub use properties::{
     PropertiesError, Property, parse_properties, properties_of_bytes, properties_of_text, property_line,
 };

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use controller::{ChosenLevels, FeatureError, default_levels, format_records};
-use metadata::image::{KRAFT_VERSION, METADATA_VERSION, METADATA_VERSIONS};
+use metadata::image::{KRAFT_VERSION, METADATA_VERSION};
 use model::Uuid;
 use quorum::{FirstVoters, LogError, Voter, write_first_snapshot};
 use security::Secret;
@@ -332,10 +332,7 @@ impl Plan {
         check_kraft_version(&chosen, configured)?;
         let levels = default_levels(options.release_version.as_deref(), &chosen)?;
         let level = levels.get(METADATA_VERSION).copied().unwrap_or_default();
-        let release = METADATA_VERSIONS
-            .iter()
-            .find(|(known, _)| *known == level)
-            .map_or("", |(_, name)| name);
+        let release = model::metadata_version_name(level).unwrap_or_default();
         let mut records = format_records(&levels);
         records.extend(scram::records(&options.scram, level)?);
         Ok(Plan {

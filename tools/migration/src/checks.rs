@@ -5,9 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use broker::config::{Given, OWN_TOPIC_SETTINGS, Origin};
 use gracchus_terminal::bar::size;
 use gracchus_terminal::output;
-use metadata::image::{
-    FORMAT, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_MAX, METADATA_VERSIONS, supported_features,
-};
+use metadata::image::{FORMAT, KRAFT_VERSION, METADATA_VERSION, METADATA_VERSION_MAX, supported_features};
 use model::config::{named_broker_key, validate_foreign_topic_configs};
 
 use super::files::{self, AUTO_JOIN, BOOTSTRAP_SERVERS, VOTERS};
@@ -46,8 +44,7 @@ pub(super) fn named(all: impl IntoIterator<Item: ToString>) -> String {
 }
 
 fn release(level: i16) -> String {
-    let known = METADATA_VERSIONS.iter().find(|(it, _)| *it == level);
-    known.map_or(format!("level {level}"), |(_, name)| (*name).to_owned())
+    model::metadata_version_name(level).map_or(format!("level {level}"), str::to_owned)
 }
 
 pub(super) fn findings(state: &State, way: &Way) -> Vec<Finding> {

@@ -153,8 +153,8 @@ impl LookUp {
 fn dependencies(text: &str) -> anyhow::Result<String> {
     let (name, level) = feature_and_level(text)?;
     if name == METADATA_VERSION {
-        return match METADATA_VERSIONS.iter().find(|(known, _)| *known == level) {
-            Some((_, release)) => Ok(format!("{name}={level} ({release}) has no dependencies.")),
+        return match model::metadata_version_name(level) {
+            Some(release) => Ok(format!("{name}={level} ({release}) has no dependencies.")),
             None => Err(usage(format!("Unknown metadata.version {level}"))),
         };
     }
@@ -321,8 +321,7 @@ fn levels_of(levels: &BTreeMap<String, i16>, release: Option<&str>) -> String {
 }
 
 fn release_of(level: i16) -> String {
-    let known = METADATA_VERSIONS.iter().find(|(known, _)| *known == level);
-    known.map_or_else(|| format!("UNKNOWN [{level}]"), |(_, name)| (*name).to_owned())
+    model::metadata_version_name(level).map_or_else(|| format!("UNKNOWN [{level}]"), str::to_owned)
 }
 
 fn description(features: &FeaturesDescription) -> String {

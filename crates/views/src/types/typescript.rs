@@ -45,6 +45,9 @@ fn the_front_end_has_the_same_types() {
         Applied,
     )>::visit_generics(&mut all);
     <(ClusterActivity, BrokerPage, ReplicaMap, Flows)>::visit_generics(&mut all);
+    let versions = BTreeMap::from_iter(model::METADATA_VERSIONS.iter().copied());
+    let versions = format!("export const METADATA_VERSIONS: Record<number, string> = {versions:?};");
+    all.1.insert("METADATA_VERSIONS".to_owned(), versions);
     let text = format!(
         "// Generated from crates/views by `UPDATE=1 cargo test -p gracchus-views --lib`. Times are milliseconds since 1970.\n\n{}\n",
         Vec::from_iter(all.1.into_values()).join("\n\n")
