@@ -147,7 +147,7 @@ fn a_secured_cluster_stays_secured_when_its_nodes_change() {
     let (code, said, folder) = cluster.stop();
     assert!(code == Some(0) && said.contains("--command-config"), "{said}");
 
-    let _again = Cluster::start(folder, &[]);
+    let again = Cluster::start(folder, &[]);
     let added = format!("localhost:{}", port + 2);
     assert_eq!(
         as_admin(
@@ -158,6 +158,14 @@ fn a_secured_cluster_stays_secured_when_its_nodes_change() {
         "one\n"
     );
     assert_ne!(run(&["topic", "list", "-b", &added], "").code, 0);
+
+    let (_, _, folder) = again.stop();
+    let outdated = std::fs::read_to_string(&admin)
+        .unwrap()
+        .replace("admin", "former");
+    std::fs::write(&admin, outdated).unwrap();
+    let (_, said, _) = Cluster::start(folder, &[]).stop();
+    assert!(said.contains("if the password has changed"), "{said}");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 //! Each step of a removal can be done again: one that was cut short goes on with the same command.
 
 use std::ffi::OsString;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
@@ -159,7 +159,7 @@ async fn broker(what: &str, id: i32, dir: &Path, servers: &str) -> anyhow::Resul
     }
     let mut arguments =
         Vec::from(["broker", what, id.to_string().as_str(), "-b", servers].map(OsString::from));
-    if let Some(file) = admin_file(dir) {
+    if let Some(file) = command_config(dir) {
         arguments.extend(["--command-config".into(), file.into()]);
     }
     let mut line = Line::try_parse_from(arguments)?;
@@ -177,11 +177,21 @@ async fn connect(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::
     let servers: Vec<String> = configs.iter().filter_map(server).collect();
     let connect = Connect {
         bootstrap_server: Some(servers.join(",")),
-        command_config: admin_file(dir)
-            .or_else(|| std::env::var_os("GRACCHUS_COMMAND_CONFIG").map(Into::into)),
+        command_config: command_config(dir),
         ..Connect::default()
     };
-    connect.client().await
+    let client = connect.client().await;
+    match &connect.command_config {
+        Some(file) => {
+            client.with_context(|| format!("cannot connect with the properties in {}", file.display()))
+        }
+        None => client,
+    }
+}
+
+fn command_config(dir: &Path) -> Option<PathBuf> {
+    let named = std::env::var_os("GRACCHUS_COMMAND_CONFIG").map(PathBuf::from);
+    named.or_else(|| admin_file(dir))
 }
 
 fn fixed_voters() -> Usage {

@@ -8,9 +8,10 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, ExitStatus};
 use std::time::Duration;
 
+use anyhow::Context as _;
 use broker::config::NodeConfig;
 use clap::Args;
-use client::{Client, ClientConfig, SettingTarget as _};
+use client::{Client, ClientConfig, ClientError, SettingTarget as _};
 use gracchus_terminal::failure::Usage;
 use gracchus_terminal::output;
 use gracchus_terminal::runtime::with_runtime;
@@ -141,7 +142,7 @@ async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Re
         tokio::select! {
             biased;
             _ = signals.stopped() => break,
-            () = &mut ready, if !is_ready => {
+            signed_in = &mut ready, if !is_ready => {
                 is_ready = true;
                 output::line(&servers.join(","))?;
                 match nodes.len() {
@@ -154,8 +155,7 @@ async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Re
                     eprintln!("console: {consoles}");
                 }
                 if let Some(file) = admin_file(dir) {
-                    eprintln!("connect with --command-config {}", file.display());
-                    eprintln!("sign in to the console as admin, with the password in that file");
+                    explain_sign_in(&file, &servers, signed_in);
                 }
             }
             () = sleep(TICK) => {
@@ -174,6 +174,15 @@ async fn serve(dir: &Path, nodes: &[Node], configs: &[NodeConfig]) -> anyhow::Re
     Ok(())
 }
 
+fn explain_sign_in(admin_file: &Path, servers: &[String], signed_in: Result<(), ClientError>) {
+    let file = admin_file.display();
+    eprintln!("connect with -b {} --command-config {file}", servers.join(","));
+    match signed_in {
+        Ok(()) => eprintln!("sign in to the console as admin, with the password in that file"),
+        Err(error) => eprintln!("warning: {error}; if the password has changed, update {file}"),
+    }
+}
+
 fn client(dir: &Path, servers: &[String]) -> anyhow::Result<Client> {
     let mut config = ClientConfig {
         client_id: "gracchus-cluster".to_owned(),
@@ -183,7 +192,10 @@ fn client(dir: &Path, servers: &[String]) -> anyhow::Result<Client> {
         command_config: admin_file(dir),
         ..Connect::default()
     };
-    for (key, value) in admin.in_file()? {
+    let properties = admin.in_file().context(
+        "restore the super user's client properties, or start the nodes with `gracchus cluster start`",
+    )?;
+    for (key, value) in properties {
         if config.knows(&key) {
             config.apply(&key, &value)?;
         }
@@ -234,14 +246,15 @@ fn lock(folder: &Path) -> anyhow::Result<File> {
     }
 }
 
-/// Waits until so many brokers serve.
-async fn all_serve(client: &Client, count: usize) {
+/// Waits until so many brokers serve, or one rejects the credentials.
+async fn all_serve(client: &Client, count: usize) -> Result<(), ClientError> {
     loop {
-        if let Ok(cluster) = client.describe_cluster().await {
-            let serving = cluster.nodes.iter().filter(|node| !node.is_fenced);
-            if serving.count() >= count {
-                return;
+        match client.describe_cluster().await {
+            Ok(cluster) if cluster.nodes.iter().filter(|node| !node.is_fenced).count() >= count => {
+                return Ok(());
             }
+            Err(error @ ClientError::Authentication { .. }) => return Err(error),
+            _ => {}
         }
         sleep(TICK).await;
     }

@@ -332,7 +332,9 @@ pub(crate) fn format_new(folder: &Path) -> anyhow::Result<()> {
     for (node, config) in nodes.iter().zip(&configs) {
         if needs_securing {
             let (given, securing) = (Given::in_file(&node.properties())?, secured::securing(folder)?);
-            let secured = secure(&disk, &given, config, options.clone(), &securing)?;
+            let secured = secure(&disk, &given, config, options.clone(), &securing).context(
+                "cannot format the secured cluster; to start over, specify a new directory with -d",
+            )?;
             crate::secure::finish(&disk, &node.properties(), &secured)?;
             continue;
         }
