@@ -253,6 +253,12 @@ pub enum ReadError {
         /// The position in its file.
         position: u64,
     },
+    /// Records are missing, and another replica may have them.
+    #[error("records are missing after segment {segment}")]
+    Missing {
+        /// The base offset of the segment before the gap.
+        segment: Offset,
+    },
     /// The cleaner or retention cannot read a segment.
     #[error("cannot read segment {segment}: {error}")]
     Unreadable {
@@ -312,6 +318,7 @@ impl ReadError {
             ) => ErrorCode::InvalidRecord,
             ReadError::Corrupt { .. }
             | ReadError::Misplaced { .. }
+            | ReadError::Missing { .. }
             | ReadError::CorruptRecords(..)
             | ReadError::UnlistedAbort { .. }
             | ReadError::BrokenSwap { .. } => ErrorCode::CorruptMessage,

@@ -89,6 +89,8 @@ pub struct FetchPlan {
     seen: Seen,
     upto: Offset,
     diverging: Option<EpochEnd>,
+    /// Whether another replica could have what this one has lost.
+    is_replicated: bool,
     /// Where a follower has to start again.
     pub(super) resume: Option<Box<(LogToTier, Offset)>>,
 }
@@ -115,6 +117,7 @@ impl<P, F: Clone> Replica<P, F> {
                 fetch: *fetch,
                 seen,
                 local_start,
+                earlier_follower: self.earlier_follower(),
             })));
         }
         self.plan(fetch, self.readable(fetch.isolation), diverging)
@@ -151,6 +154,7 @@ impl<P, F: Clone> Replica<P, F> {
             seen: self.seen().ok_or(LeaderRefusal::NotLeader)?,
             upto,
             diverging,
+            is_replicated: self.as_leader().is_none_or(|it| !it.followers.is_empty()),
             resume: None,
         })
     }
@@ -211,6 +215,9 @@ impl FetchPlan {
         if fetch.offset >= self.upto {
             return Ok((LogOutline::default(), self.seen));
         }
+        if self.is_replicated {
+            log.check_no_gap(fetch.offset, self.seen.high_watermark)?;
+        }
         let mut outline = log.outline(fetch.offset..end, self.upto, fetch.max_bytes, fetch.first_batch)?;
         if fetch.isolation == Isolation::ReadCommitted
             && let Some(last) = outline.batches.last()
@@ -229,6 +236,7 @@ impl FetchPlan {
             seen,
             upto,
             diverging,
+            is_replicated,
             resume,
         } = self;
         if let Some((resume, tier)) = resume.zip(seen.tier) {
@@ -246,6 +254,9 @@ impl FetchPlan {
         };
         if diverging.is_some() || fetched.caught_up {
             return Ok(fetched);
+        }
+        if is_replicated {
+            log.check_no_gap(fetch.offset, seen.high_watermark)?;
         }
         let read = log.read(fetch.offset, fetch.max_bytes, upto, fetch.first_batch)?;
         if reads_committed && !read.records.is_empty() {

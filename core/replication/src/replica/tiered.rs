@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use model::{BrokerId, LeaderEpoch, Offset};
 use planted::Plant;
-use storage::{CutTicket, LogConfig, LogToTier, RemoteState, TierMode};
+use storage::{CutTicket, LogConfig, LogReader, LogToTier, RemoteState, TierMode};
 use wire::records::DecompressionLimit;
 
 use super::super::error::CutRefused;
@@ -62,11 +62,7 @@ impl TierLeader {
     /// files were lost, or deleted by hand from a full disk.
     pub fn replicated_start(&self) -> Offset {
         let log = self.log.reader();
-        // A deletion before tiering was enabled has truncated the leader epochs too.
-        match log.epoch_starts().first().zip(self.lowest_follower_start) {
-            Some((epoch, (lowest, _))) => lowest.max(epoch.start_offset).min(log.log_start_offset()),
-            None => log.log_start_offset(),
-        }
+        earlier_start(log, self.lowest_follower_start).map_or(log.log_start_offset(), |(start, _)| start)
     }
 
     /// The condition under which its log is restarted, as for a follower's truncation.
@@ -79,6 +75,14 @@ impl TierLeader {
     }
 }
 
+/// From where a follower may have records below the local start of the leader's log.
+fn earlier_start(log: &LogReader, follower: Option<(Offset, BrokerId)>) -> Option<(Offset, BrokerId)> {
+    let (lowest, id) = follower?;
+    // A deletion before tiering was enabled has truncated the leader epochs too.
+    let start = lowest.max(log.epoch_starts().first()?.start_offset);
+    (start < log.log_start_offset()).then_some((start, id))
+}
+
 /// A consumer's fetch below the local log start offset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TierRead {
@@ -88,6 +92,8 @@ pub struct TierRead {
     pub seen: Seen,
     /// The local log start offset. Records from here on are not read from the bucket.
     pub local_start: Offset,
+    /// A follower that may have records below `local_start` on its disk.
+    pub earlier_follower: Option<BrokerId>,
 }
 
 /// A lookup by time that the bucket may answer better than the local log.
@@ -109,12 +115,6 @@ impl<P, F: Clone> Replica<P, F> {
     /// The state for the tiering task; `None` unless it leads a tiered partition.
     pub fn tier_leader(&self, now_ms: i64) -> Option<TierLeader> {
         let leading = self.as_leader().filter(|_| self.log.config().tier.is_some())?;
-        let start_of = |it: &Follower| {
-            (
-                it.told.map_or(Offset::NONE, |told| told.log_start_offset),
-                it.member.id,
-            )
-        };
         Some(TierLeader {
             id: leading.leader.id,
             leader_epoch: leading.leader_epoch,
@@ -128,8 +128,22 @@ impl<P, F: Clone> Replica<P, F> {
             synced_end: self.log.synced_offset(),
             delete_upto: leading.delete_upto,
             retention_point: self.log.retention_point(now_ms, self.high_watermark),
-            lowest_follower_start: leading.followers.iter().map(start_of).min(),
+            lowest_follower_start: self.lowest_follower_start(),
         })
+    }
+
+    fn lowest_follower_start(&self) -> Option<(Offset, BrokerId)> {
+        let start_of = |it: &Follower| {
+            (
+                it.told.map_or(Offset::NONE, |told| told.log_start_offset),
+                it.member.id,
+            )
+        };
+        self.as_leader()?.followers.iter().map(start_of).min()
+    }
+
+    pub(super) fn earlier_follower(&self) -> Option<BrokerId> {
+        earlier_start(&self.log.reader(), self.lowest_follower_start()).map(|(_, id)| id)
     }
 
     /// The leader's log agrees with a manifest that covers these offsets.

@@ -179,6 +179,31 @@ impl LogReader {
         short.map(|segment| segment.base_offset()).collect()
     }
 
+    /// Fails if a read from `offset` would skip missing records that can be repaired: those below the high watermark.
+    pub fn check_no_gap(&self, offset: Offset, high_watermark: Offset) -> Result<(), ReadError> {
+        for (index, segment) in self.segments_from(offset) {
+            if !segment.is_short()
+                || self.end_of(index) > high_watermark
+                || segment.locate(offset)?.0.is_some()
+            {
+                break;
+            }
+            if segment.awaits_repair() {
+                return Err(ReadError::Missing {
+                    segment: segment.base_offset(),
+                });
+            }
+        }
+        Ok(())
+    }
+
+    /// Lets readers pass the gap after a segment, until the log is opened again. Returns whether that is a change.
+    pub fn accept_gap(&self, base_offset: Offset) -> bool {
+        let segment = self.segments.get(self.holder(base_offset));
+        let guarded = segment.filter(|it| it.base_offset() == base_offset && it.awaits_repair());
+        guarded.inspect(|it| it.accept_gap()).is_some()
+    }
+
     /// The segments that may hold `offset` or what follows it, with their place in the list.
     pub(super) fn segments_from(&self, offset: Offset) -> impl Iterator<Item = (usize, &Arc<Segment>)> {
         self.segments.iter().enumerate().skip(self.holder(offset))

@@ -22,6 +22,8 @@ pub(super) struct Inherited {
     bytes: AtomicU64,
     /// Whether it was seen not to reach the next segment.
     is_short: AtomicBool,
+    /// Whether readers may pass that gap, because no replica can fill it.
+    is_gap_accepted: AtomicBool,
     /// Stretches of whole batches that were found sound, the one that grew last at the end.
     sound: Mutex<Vec<Range<u64>>>,
 }
@@ -39,6 +41,7 @@ impl Inherited {
         Inherited {
             bytes: AtomicU64::new(self.bytes.load(Relaxed)),
             is_short: AtomicBool::new(self.is_short.load(Relaxed)),
+            is_gap_accepted: AtomicBool::new(self.is_gap_accepted.load(Relaxed)),
             sound: Mutex::new(locked(&self.sound).clone()),
         }
     }
@@ -77,6 +80,14 @@ impl Segment {
     /// Takes note that records are missing between it and the next one.
     pub(crate) fn note_short(&self) {
         self.inherited.is_short.store(true, Relaxed);
+    }
+
+    pub(crate) fn accept_gap(&self) {
+        self.inherited.is_gap_accepted.store(true, Relaxed);
+    }
+
+    pub(crate) fn awaits_repair(&self) -> bool {
+        self.is_short() && !self.inherited.is_gap_accepted.load(Relaxed)
     }
 
     /// The log was truncated, and ends with this segment's last batch.

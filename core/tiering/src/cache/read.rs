@@ -27,7 +27,7 @@ pub enum Lookup {
     Local,
     /// The offset is below the log start offset.
     OutOfRange,
-    /// An object is missing or corrupt.
+    /// An object is missing or corrupt, or only a follower may have the records.
     Failed(TierError),
 }
 
@@ -115,7 +115,14 @@ impl<W> Cache<W> {
             self.read_ahead(view, segment, &block, next, now_ms);
             return records.map_or(Lookup::Local, Lookup::Found);
         }
-        Lookup::Local
+        match read.earlier_follower {
+            Some(holder) if view.manifest.end < read.local_start => Lookup::Failed(TierError::NotUploaded {
+                first: view.manifest.end,
+                last: Offset(read.local_start.0 - 1),
+                holder,
+            }),
+            _ => Lookup::Local,
+        }
     }
 
     fn probe(&mut self, key: Key, now_ms: i64) -> Probe {

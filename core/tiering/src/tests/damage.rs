@@ -261,6 +261,9 @@ fn lose_oldest_segment(uploaded: Option<usize>) {
             .plan_follower_fetch(&asked, &mut Vec::new())
             .unwrap();
         assert_eq!(leader.work(&bucket), error);
+        if error.is_some() {
+            assert_eq!(leader.fetch(&bucket, first).err(), error);
+        }
         assert_eq!(bucket.manifest().offsets().end, Offset(tiered_end));
     }
 }

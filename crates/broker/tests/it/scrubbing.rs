@@ -169,6 +169,34 @@ fn what_was_damaged_while_a_node_was_down_is_repaired_before_a_consumer_sees_it(
 }
 
 #[test]
+fn a_missing_segment_is_skipped_only_when_no_replica_can_have_it() {
+    for is_lost_everywhere in [false, true] {
+        let controller = Node::start(&SETTINGS);
+        let [mut leader, mut follower] = ["2", "3"].map(|id| controller.another_broker(id, &SETTINGS));
+        fill(&leader, &[2, 3]);
+        follower.stop();
+        leader.stop();
+        fs::remove_file(file(&leader, 6, "log")).unwrap();
+        if is_lost_everywhere {
+            fs::remove_file(file(&follower, 6, "log")).unwrap();
+        }
+        leader.restart();
+        let mut client = leader.connect();
+        wait_until(|| fetch(&mut client, "t", 3).error_code == 0 && count(&leader, |it| &it.found) == 1);
+        assert_eq!(
+            fetch(&mut client, "t", 6).error_code,
+            ErrorCode::CorruptMessage as i16
+        );
+        follower.restart();
+        wait_until(|| fetch(&mut client, "t", 6).error_code == 0);
+        assert_eq!(
+            read(&mut client, "t").len(),
+            if is_lost_everywhere { RECORDS - 3 } else { RECORDS }
+        );
+    }
+}
+
+#[test]
 fn damage_that_stops_the_cleaner_is_repaired_and_compaction_goes_on() {
     let [_, leader] = &two();
     let mut client = leader.connect();

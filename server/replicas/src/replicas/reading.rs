@@ -83,6 +83,7 @@ impl HostedPartition {
                 position,
                 error,
             }) => self.tell_of_damage(*segment, *position, error),
+            Some(ReadError::Missing { segment }) => self.suspect(*segment),
             Some(ReadError::Misplaced { segment, position }) => {
                 self.tell_of_damage(*segment, *position, &"offsets are not increasing");
             }

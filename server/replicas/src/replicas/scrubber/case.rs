@@ -1,7 +1,7 @@
 //! A segment that is suspected or damaged: it is checked, told of once, and tried again until it is repaired or gone.
 
 use std::io;
-use std::ops::ControlFlow;
+use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -124,9 +124,28 @@ impl Scrubber {
                     tracing::error!("segment {} is not repaired: {why}", path.display());
                     case.told = why;
                 }
+                self.accept_gap_if_lost(partition, &findings.sealed);
             }
         }
         ControlFlow::Continue(())
+    }
+
+    /// Lets readers pass the gap after a segment once no replica can have its records.
+    fn accept_gap_if_lost(&self, partition: &HostedPartition, sealed: &SealedSegment) {
+        let Range { start, end } = sealed.offsets();
+        let short = partition.with(|replica, _| replica.log().reader().short_segments());
+        if short.is_some_and(|it| it.contains(&start))
+            && let Some(holders) = self.copies.holders(partition)
+            && !holders
+                .iter()
+                .any(|it| self.copies.may_have(it, partition, Offset(end.0 - 1)))
+            && partition.accept_gap(start)
+        {
+            let name = partition.topic_partition();
+            tracing::error!(
+                "{name}: no replica has the missing records before offset {end}; consumers skip them"
+            );
+        }
     }
 
     /// Checks the segment if that is possible by now. Breaks when it is sound, or gone.
@@ -146,7 +165,10 @@ impl Scrubber {
         match self.check_at_once(partition, &sealed) {
             _ if self.dir.scrubber.is_stopped() || !partition.still_has(&sealed) => {}
             Ok(Some(findings)) => case.confirm(findings, &self.metrics),
-            Ok(None) => return ControlFlow::Break(()),
+            Ok(None) => {
+                partition.accept_gap(base);
+                return ControlFlow::Break(());
+            }
             Err(error) => self.not_checked(partition, &sealed, &error),
         }
         ControlFlow::Continue(())
@@ -170,6 +192,10 @@ impl Scrubber {
 }
 
 impl HostedPartition {
+    fn accept_gap(&self, segment: Offset) -> bool {
+        self.with(|replica, _| replica.log().reader().accept_gap(segment)) == Some(true)
+    }
+
     pub(super) fn sealed_segment(&self, offset: Offset) -> Option<SealedSegment> {
         self.with(|replica, _| replica.log().sealed_segment(offset, replica.high_watermark()))?
     }

@@ -77,6 +77,37 @@ impl Copies {
         partition: &HostedPartition,
         offset: Offset,
     ) -> Result<Bytes, String> {
+        let (code, records) = self.request(holder, partition, offset)?;
+        if code != 0 {
+            let name = ErrorCode::from_code(code).map_or("unknown error code", ErrorCode::name);
+            return Err(format!("fetch failed: {name}"));
+        }
+        Ok(records)
+    }
+
+    /// `false` only if the replica's response shows that it lacks the record.
+    pub(super) fn may_have(&self, holder: &Holder, partition: &HostedPartition, offset: Offset) -> bool {
+        match self.request(holder, partition, offset) {
+            Ok((0, records)) => match records.first_chunk() {
+                Some(base_offset) => i64::from_be_bytes(*base_offset) <= offset.0,
+                // Its high watermark is behind, or its log ends here.
+                None => holder.is_in_sync,
+            },
+            Ok((code, _)) => !matches!(
+                ErrorCode::from_code(code),
+                Some(ErrorCode::OffsetOutOfRange | ErrorCode::CorruptMessage)
+            ),
+            Err(_) => true,
+        }
+    }
+
+    /// The error code and the batches of one fetch.
+    fn request(
+        &self,
+        holder: &Holder,
+        partition: &HostedPartition,
+        offset: Offset,
+    ) -> Result<(i16, Bytes), String> {
         let address = holder.address.as_ref().ok_or("the broker is unavailable")?;
         let name = partition.topic_partition();
         let request = FetchRequest {
@@ -107,19 +138,15 @@ impl Copies {
     }
 }
 
-fn records_of(response: FetchResponse) -> Result<Bytes, String> {
+fn records_of(response: FetchResponse) -> Result<(i16, Bytes), String> {
     let data = response
         .responses
         .into_iter()
         .flat_map(|topic| topic.partitions)
         .next();
     let code = data.as_ref().map_or(response.error_code, |data| data.error_code);
-    if code != 0 {
-        let name = ErrorCode::from_code(code).map_or("unknown error code", ErrorCode::name);
-        return Err(format!("fetch failed: {name}"));
-    }
-    let records = data.and_then(|data| data.records);
-    records.map_or(Ok(Bytes::new()), |it| {
-        it.to_bytes().map_err(|error| error.to_string())
-    })
+    let records = data
+        .and_then(|data| data.records)
+        .map_or(Ok(Bytes::new()), |it| it.to_bytes());
+    Ok((code, records.map_err(|error| error.to_string())?))
 }

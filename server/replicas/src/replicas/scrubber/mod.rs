@@ -9,7 +9,7 @@ mod doubt;
 mod mend;
 mod pass;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -43,7 +43,7 @@ pub(super) struct ScrubberInbox {
 struct Told {
     config: ScrubberConfig,
     /// Offsets whose segments are to be checked at once.
-    suspects: Vec<(TopicPartition, Offset)>,
+    suspects: BTreeSet<(TopicPartition, Offset)>,
     /// Offsets that consumers ask for again and again.
     doubts: BTreeMap<TopicPartition, Offset>,
     is_stopped: bool,
@@ -117,7 +117,7 @@ struct Scrubber {
 
 impl Scrubber {
     fn run(&mut self) {
-        // Readers pass over what is missing without a word.
+        // Gaps are repaired before a reader has to wait for that.
         for partition in self.dir.members() {
             let short = partition.with(|replica, _| replica.log().reader().short_segments());
             short.into_iter().flatten().for_each(|it| partition.suspect(it));
@@ -145,7 +145,7 @@ impl Scrubber {
         let inbox = &self.dir.scrubber;
         let mut told = inbox.told.lock();
         while !told.is_stopped && !self.dir.is_failed() {
-            for suspect in told.suspects.drain(..) {
+            for suspect in std::mem::take(&mut told.suspects) {
                 self.cases.entry(suspect).or_insert_with(Case::new);
             }
             if told.config.bytes_per_second == 0 {
@@ -169,7 +169,7 @@ impl HostedPartition {
     /// Has the segment with that base offset sealed, and checked as soon as it is committed.
     pub(super) fn suspect(&self, segment: Offset) {
         let suspect = (self.topic_partition().clone(), segment);
-        self.dir().scrubber.tell(|told| told.suspects.push(suspect));
+        self.dir().scrubber.tell(|told| told.suspects.extend([suspect]));
     }
 
     /// The same for the segment that holds an offset.
