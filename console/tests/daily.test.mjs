@@ -127,11 +127,11 @@ drive("a plan that somebody has overtaken is made anew, and not applied", async 
   assert.equal((await kept())["retention.ms"], "-1");
 });
 
-drive("Enter before the preview still asks for a confirmation of a loss", async (page) => {
+drive("a click before the preview still asks for a confirmation of a loss", async (page) => {
   await page.goto(`topics/${await orders()}`);
   await page.getByTitle("Change retention.ms").click();
   await fill(page, { Value: "1h" });
-  await page.keyboard.press("Enter");
+  await dialog(page).locator("[type=submit]").click();
   await page.getByLabel("This cannot be undone").waitFor();
 });
 
@@ -140,7 +140,8 @@ drive("a double click produces once", async (page) => {
   await page.goto(`topics/${topic}`);
   await press(page, "Produce");
   await fill(page, { Value: "once" });
-  await dialog(page).locator("[type=submit]").dblclick();
+  await page.getByLabel("Keep dialog open").check();
+  await dialog(page).locator("[type=submit]").dblclick({ delay: 300 });
   await page.getByText("6 messages").waitFor();
   assert.equal((await cluster.consume(topic)).length, 6);
 });

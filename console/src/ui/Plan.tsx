@@ -1,6 +1,6 @@
 // Every change is planned before it is made: what will happen, what to beware of, and the same as a command line.
 import { useMutation, useQuery } from "@tanstack/react-query";
-import { type ReactNode, useEffect, useId, useRef, useState } from "react";
+import { type MouseEvent, type ReactNode, useEffect, useId, useRef, useState } from "react";
 import { queries } from "../api";
 import { Dialog } from "./Dialog";
 import { TextField } from "./fields";
@@ -78,7 +78,7 @@ interface PlannedFormProps {
   children: ReactNode;
 }
 
-/** A form that previews its plan. Submitting it applies the plan, unless that has warnings or cannot be undone. */
+/** A form that previews its plan. Its button applies the plan, unless that has warnings or deletes data. */
 export function PlannedForm({
   fields,
   disabled,
@@ -99,7 +99,7 @@ export function PlannedForm({
     staleTime: "static",
   });
   const brief = settled === fields ? planned.data : null;
-  // Set at once, unlike the mutation's state, so that a double click submits once.
+  // Set at once, unlike the mutation's state, so that nothing is submitted twice.
 
   const [isWorking, setWorking] = useState(false);
   const submit = async () => {
@@ -113,6 +113,12 @@ export function PlannedForm({
   useEffect(() => (isWorking ? undefined : applied.reset()), [fields]);
   const error = applied.error ?? (settled === fields ? planned.error : null);
   const isBusy = settled !== fields || planned.isFetching;
+  // Enter in a field clicks the button too, and may be meant only to end that field.
+  const isDeliberate = useRef(false);
+  const onClick = (event: MouseEvent) => {
+    if (event.detail > 1) event.preventDefault();
+    isDeliberate.current = event.detail > 0 || document.activeElement === event.currentTarget;
+  };
   const beneath = (
     <>
       <div
@@ -130,13 +136,14 @@ export function PlannedForm({
       <div className="dialog-foot">
         <div className="row grow">{brief?.command && <CopyButton label="Copy command" text={brief.command} />}</div>
         {actions}
-        <button type="submit" className="primary" disabled={disabled || isWorking}>
+        <button type="submit" className="primary" disabled={disabled || isWorking} onClick={onClick}>
           {brief && needsReview(brief) ? `${verb}…` : verb}
         </button>
       </div>
     </>
   );
   const onSubmit = () => {
+    if (!isDeliberate.current) return onReview();
     setWorking(true);
     applied.mutate();
   };

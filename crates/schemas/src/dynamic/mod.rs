@@ -212,6 +212,21 @@ impl Codec {
         })
     }
 
+    /// Like [`Codec::encode_text`] for a message name from an export. The schema may have moved to another package since.
+    pub fn encode_exported(
+        &self,
+        id: i32,
+        json: &[u8],
+        message: Option<&str>,
+    ) -> Result<Vec<u8>, RegistryError> {
+        self.encode_text(id, json, message).or_else(|error| {
+            let short = message.and_then(|it| it.rsplit_once('.'));
+            short
+                .and_then(|(_, name)| self.encode_text(id, json, Some(name)).ok())
+                .ok_or(error)
+        })
+    }
+
     /// Returns the fully qualified message name of a Protobuf payload, which [`Codec::encode`] needs to
     /// re-encode it.
     pub fn message_name(&self, mut after_the_id: &[u8]) -> Option<String> {

@@ -162,7 +162,7 @@ impl Encoder {
             .and_then(|id| self.codecs.get_key_value(&id))
             .ok_or("a subject is required")?;
         let message = Some(input.message.as_str()).filter(|it| !it.is_empty());
-        let bytes = codec.encode_text(*id, json.as_bytes(), message);
+        let bytes = codec.encode_exported(*id, json.as_bytes(), message);
         bytes
             .map(Bytes::from)
             .map_err(|error| format!("does not match schema {id}: {error}"))

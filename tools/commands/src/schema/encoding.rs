@@ -172,18 +172,9 @@ impl Encoding {
             *bytes = Some([&[0][..], &id.to_be_bytes(), payload].concat().into());
             return Ok(());
         }
-        let encode = |json: &[u8]| {
-            codec.encode_text(id, json, message.as_deref()).or_else(|error| {
-                // The schema may have moved to another package since the export.
-                let short = exported
-                    .message
-                    .as_ref()
-                    .filter(|_| flag.is_none())
-                    .and_then(|it| it.rsplit_once('.'));
-                short
-                    .and_then(|(_, name)| codec.encode_text(id, json, Some(name)).ok())
-                    .ok_or(error)
-            })
+        let encode = |json: &[u8]| match flag {
+            Some(_) => codec.encode_text(id, json, message.as_deref()),
+            None => codec.encode_exported(id, json, message.as_deref()),
         };
         let encoded = match (part, self.input) {
             (Part::Value, Input::Csv) => codec
