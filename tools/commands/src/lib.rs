@@ -46,6 +46,7 @@ pub(crate) mod record_format;
 pub mod record_input;
 pub mod records;
 pub(crate) mod recover;
+mod replace_file;
 pub mod reset;
 pub mod schema;
 mod secure;

@@ -10,9 +10,9 @@ use broker::format::{ADMIN, FormatOptions, Formatted, Secured, Securing, format,
 use gracchus_terminal::output;
 use storage::Disk;
 
-use super::config::replace;
 use crate::clock::now_ms;
 use crate::node_config::{given, not_formatted};
+use crate::replace_file::replace;
 
 /// What the flags come to. The folder is named by its whole path: a node may be started anywhere.
 pub(super) fn securing(file: &Path, folder: Option<PathBuf>, hosts: Vec<String>) -> anyhow::Result<Securing> {

@@ -22,9 +22,9 @@ use gracchus_terminal::failure::Usage;
 use gracchus_terminal::runtime::with_runtime;
 use storage::{Disk, RealDisk};
 
-use super::config::replace;
 use crate::clock::now_ms;
 use crate::node_config::{described, identity, not_formatted, variables};
+use crate::replace_file::replace;
 use joined::{Joined, let_voters_change};
 use mounts::Machine;
 
