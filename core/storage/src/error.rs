@@ -307,7 +307,9 @@ impl ReadError {
     /// The Kafka error code.
     pub fn code(&self) -> ErrorCode {
         match self {
-            ReadError::Disk(_) | ReadError::Unreadable { .. } => ErrorCode::KafkaStorageError,
+            ReadError::Disk(_) | ReadError::Unreadable { .. } | ReadError::Missing { .. } => {
+                ErrorCode::KafkaStorageError
+            }
             ReadError::OutOfRange { .. } => ErrorCode::OffsetOutOfRange,
             // The limit was lowered after the batch was stored; Kafka returns the same code.
             ReadError::CorruptRecords(
@@ -318,7 +320,6 @@ impl ReadError {
             ) => ErrorCode::InvalidRecord,
             ReadError::Corrupt { .. }
             | ReadError::Misplaced { .. }
-            | ReadError::Missing { .. }
             | ReadError::CorruptRecords(..)
             | ReadError::UnlistedAbort { .. }
             | ReadError::BrokenSwap { .. } => ErrorCode::CorruptMessage,

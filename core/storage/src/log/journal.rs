@@ -32,6 +32,7 @@ impl Log {
             let (base_offset, row) = row?;
             let end = self.log_end_offset();
             if base_offset > end {
+                report.damaged_at = Some(end);
                 report.journal_fault = Some(format!(
                     "the journal continues at offset {base_offset}, past the log end offset {end}"
                 ));

@@ -15,7 +15,7 @@ use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::journal::JournalRows;
 use crate::partition_metadata::PartitionMetadata;
 use crate::producers::Producers;
-use crate::segment::Segment;
+use crate::segment::{Segment, marked_offset};
 use disk::{Disk, create_dir_durably};
 
 /// Where a log lies and whose it is.
@@ -72,7 +72,8 @@ pub struct RecoveryReport {
     pub truncated_bytes: u64,
     /// Files in the folder that have what was cut off although clients were told of it; their names end in `.damaged`.
     pub kept_aside: usize,
-    /// The offset of a batch that was truncated because it was damaged, not torn: it may have been acknowledged.
+    /// The offset of a batch that was truncated because it was damaged, not torn: it may have been acknowledged. Or that
+    /// of records that are missing before those of the journal. Reported until [`Log::forget_corruption`].
     pub damaged_at: Option<Offset>,
     /// Segments removed because one before them was cut, or does not reach them.
     pub removed_segments: usize,
@@ -89,6 +90,13 @@ pub struct RecoveryReport {
 }
 
 impl RecoveryReport {
+    /// Whether a log that ends there may have lost acknowledged records to corruption. The journal has only small batches, so
+    /// it may have restored the corrupt one and not those behind it.
+    pub fn lost_to_corruption(&self, log_end_offset: Offset) -> bool {
+        self.damaged_at
+            .is_some_and(|at| at == log_end_offset || self.replayed_bytes < self.truncated_bytes)
+    }
+
     pub(super) fn fault(&mut self, what: impl FnOnce() -> String) {
         self.first_fault.get_or_insert_with(what);
     }
@@ -212,6 +220,16 @@ impl Log {
         Log::open_inspected(place, inspected, checkpoint, config, known, now_ms)
     }
 
+    /// Ends the reports of [`RecoveryReport::damaged_at`] for a log's directory, once the caller has recorded the loss.
+    pub fn forget_corruption(disk: &dyn Disk, dir: &Path) -> io::Result<()> {
+        for entry in disk.list(dir)? {
+            if marked_offset(&entry.name).is_some() {
+                disk.remove_file(&dir.join(entry.name))?;
+            }
+        }
+        disk.sync_dir(dir)
+    }
+
     /// [`Log::open_known`] for a start with many logs.
     pub fn open_inspected(
         place: LogPlace,
@@ -227,6 +245,7 @@ impl Log {
     ) -> Result<(Log, RecoveryReport), OpenError> {
         let path = place.dir.clone();
         let failed = |error| OpenError::from_read(&path, error);
+        let is_compacted = config.cleanup.compact || checkpoint.compacted_upto > Offset::ZERO;
         let mut opening = Opening::new(place, inspected, config, now_ms);
         let journal_from = journal.first_base();
         opening.compacted_upto = checkpoint.compacted_upto;
@@ -239,6 +258,10 @@ impl Log {
         };
         // What the journal has comes back from there.
         opening.committed = journal_from.map_or(committed, |base| committed.min(base));
+        // A truncation can leave the checkpoints of a compacted log inside a gap.
+        if checkpoint.shutdown == Shutdown::Clean || !is_compacted {
+            opening.checkpointed_end = committed.max(checkpoint.recovery_point);
+        }
         opening.whole_bytes = whole_bytes;
         opening.tidy_folder().map_err(failed)?;
         opening.load_epochs().map_err(failed)?;

@@ -1,6 +1,7 @@
 //! Reading a log, with or without the one who appends: a reader holds the list of segments as it was, and the segments
 //! themselves are shared. What it gives out are ranges of files; no lock is held while a disk is waited for.
 
+use std::cell::Cell;
 use std::sync::Arc;
 
 use model::{LeaderEpoch, Offset};
@@ -277,7 +278,7 @@ impl LogReader {
     pub fn offset_of_max_timestamp(&self) -> Result<Option<TimestampOffset>, ReadError> {
         let mut best: Option<(i64, Offset, &Arc<Segment>)> = None;
         for (_, segment) in self.segments_from(self.log_start_offset) {
-            let Some((timestamp, offset)) = segment.largest_timestamp()? else {
+            let Some((timestamp, offset)) = self.largest_retained(segment)? else {
                 continue;
             };
             if best.is_none_or(|(largest, ..)| timestamp > largest) {
@@ -294,7 +295,40 @@ impl LogReader {
         let Some(entry) = segment.scan_for(&*file, located.position, size, |_| true)? else {
             return Ok(None);
         };
-        self.record_in(segment, &entry, |_, time| time >= timestamp)
+        self.record_in(segment, &entry, |offset, time| {
+            time >= timestamp && offset >= self.log_start_offset
+        })
+    }
+
+    /// A segment's largest timestamp from the log start offset on, and an offset in its batch.
+    fn largest_retained(&self, segment: &Segment) -> Result<Option<(i64, Offset)>, ReadError> {
+        let start = self.log_start_offset;
+        let Some((timestamp, offset)) = segment.largest_timestamp()? else {
+            return Ok(None);
+        };
+        if segment.base_offset() >= start {
+            return Ok(Some((timestamp, offset)));
+        }
+        let (file, size) = (segment.log_file()?, segment.size());
+        let position = segment.locate(start)?.0.map_or(size, |it| it.position);
+        let Some(first) = segment.scan_for(&*file, position, size, |_| true)? else {
+            return Ok(None);
+        };
+        if offset > first.last_offset {
+            return Ok(Some((timestamp, offset)));
+        }
+        let largest = Cell::new(None);
+        let note = |offset, time| {
+            if offset >= start && time > largest.get().map_or(-1, |(largest, _)| largest) {
+                largest.set(Some((time, offset)));
+            }
+            false
+        };
+        self.record_in(segment, &first, note)?;
+        segment.scan_for(&*file, first.end(), size, |it| {
+            note(it.last_offset, it.max_timestamp)
+        })?;
+        Ok(largest.get())
     }
 
     /// The first record of a batch whose offset and time fit.

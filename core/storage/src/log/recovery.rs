@@ -23,9 +23,12 @@ use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::producers::Producers;
 use crate::segment::{
     CLEANED, Checksums, FileKind, Progress, RecoverHow, SWAP, Scanner, Segment, SegmentFiles, Step, Swap,
-    parse_name,
+    marked_offset, parse_name,
 };
 use disk::{DiskFile, if_there};
+
+/// The most files that recovery keeps open for the sync at its end.
+const OPEN_FILES_MAX: usize = 64;
 
 /// Removes segments from the end of a log, newest first, each durably before the next.
 pub(super) fn remove_segments(segments: &[Arc<Segment>]) -> io::Result<()> {
@@ -56,6 +59,8 @@ pub(super) struct Opening {
     pub(super) compacted_upto: Offset,
     /// Up to where clients were told that records are there.
     pub(super) committed: Offset,
+    /// Where the log ended by its newest checkpoint; 0 if that is of no use.
+    pub(super) checkpointed_end: Offset,
     /// Up to which size a segment is read whole in any case.
     pub(super) whole_bytes: u64,
     /// Files that were written here and are not durable.
@@ -84,6 +89,8 @@ impl Opening {
             producers: ProducersAt::default(),
             compacted_upto: Offset::ZERO,
             committed: Offset::ZERO,
+
+            checkpointed_end: Offset::ZERO,
             whole_bytes: 0,
             files: Vec::new(),
             are_names_synced: inspected.is_synced,
@@ -120,6 +127,7 @@ impl Opening {
             swap.finish()?;
             names = self.names()?;
         }
+        self.report.damaged_at = names.iter().filter_map(|name| marked_offset(name)).min();
         self.has_resume_point = names.iter().any(|name| name == RESUME_FILE);
         let found: BTreeSet<(Offset, FileKind)> = names.iter().filter_map(|name| parse_name(name)).collect();
         for &(base, kind) in &found {
@@ -237,13 +245,21 @@ impl Opening {
     /// begins with holds no other, and need not be read.
     fn epochs_of_batches(&self) -> Result<Vec<(LeaderEpoch, Offset)>, ReadError> {
         let mut found = Vec::new();
-        let mut next_begins_with = None;
+        let (mut next_begins_with, mut known_end) = (None, self.checkpointed_end);
         for segment in self.segments.iter().rev() {
             let file = segment.log_file()?;
             let mut scanner = Scanner::new(&*file, 0, segment.size());
             let mut begun: Vec<(LeaderEpoch, Offset)> = Vec::new();
-            let mut lowest_offset = segment.base_offset();
-            while let Step::Entry(entry) = scanner.step()? {
+            let (mut lowest_offset, mut reached) = (segment.base_offset(), segment.base_offset());
+            while let Step::Entry(mut entry) = scanner.step()? {
+                if scanner.has_corrupt_offset(&entry, reached, Some(known_end))? {
+                    let delta = entry.last_offset.0.saturating_sub(entry.base_offset.0);
+                    (entry.base_offset, entry.last_offset) =
+                        (reached, Offset(reached.0.saturating_add(delta)));
+                }
+                reached = entry.next_offset();
+                let previous = begun.last().map_or(LeaderEpoch::NONE, |(epoch, _)| *epoch);
+                entry.leader_epoch = scanner.plausible_epoch(&entry, previous)?;
                 if let Some(header) = &entry.header {
                     // Nothing is verified yet. With the offset of a torn header, an epoch would replace all before it.
                     if entry.base_offset < lowest_offset {
@@ -264,6 +280,7 @@ impl Opening {
                 }
             }
             next_begins_with = begun.first().map(|(epoch, _)| *epoch).or(next_begins_with);
+            known_end = segment.base_offset();
             found.extend(begun.into_iter().rev());
         }
         found.reverse();
@@ -293,10 +310,17 @@ impl Opening {
                 rebuilt.extend(self.rebuild_aborted(&segment)?);
                 sound = false;
             }
-            self.files.extend(rebuilt);
+            self.sync_later(rebuilt)?;
             self.report.rebuilt_indexes += usize::from(!sound);
         }
         Ok(())
+    }
+
+    /// At least one file stays, so that the last sync also covers the directory.
+    fn sync_later(&mut self, files: impl IntoIterator<Item = Arc<dyn DiskFile>>) -> io::Result<()> {
+        self.files.extend(files);
+        let excess = self.files.len().saturating_sub(OPEN_FILES_MAX);
+        self.files.drain(..excess).try_for_each(|file| file.sync_data())
     }
 
     fn rebuild_aborted(&self, segment: &Segment) -> Result<Option<Arc<dyn DiskFile>>, ReadError> {
@@ -317,7 +341,10 @@ impl Opening {
             true => newest.reopen(self.config.index_interval_bytes, self.now_ms)?,
             false => None,
         };
-        let Some(end) = end else {
+        // The offset of the last batch may be corrupt.
+        let is_past_checkpoint =
+            |end: &Offset| newest.base_offset() < self.checkpointed_end && self.checkpointed_end < *end;
+        let Some(end) = end.filter(|end| !is_past_checkpoint(end)) else {
             let base = newest.base_offset();
             self.report
                 .fault(|| format!("segment {base} needs recovery despite a clean shutdown"));
@@ -428,13 +455,14 @@ impl Opening {
                 break;
             };
             let known = resumed.take().unwrap_or_else(|| segment.beginning());
-            self.log_end_offset = self.recover_segment(&segment, known, recovery_point, &mut rebuild)?;
             let next = self.segments.get(index + 1).map(|next| next.base_offset());
+            self.log_end_offset =
+                self.recover_segment(&segment, known, next, recovery_point, &mut rebuild)?;
             if self.ends_here(&segment, next, recovery_point) {
                 let gone = self.segments.split_off(index + 1);
                 self.report.removed_segments = gone.len();
                 self.report.truncated_bytes += gone.iter().map(|segment| segment.size()).sum::<u64>();
-                if self.log_end_offset < self.committed {
+                if self.log_end_offset < self.committed || self.report.kept_aside > 0 {
                     self.report.kept_aside += gone.len();
                     gone.iter().rev().try_for_each(|segment| segment.set_aside())?;
                 } else {
@@ -443,8 +471,8 @@ impl Opening {
                 break;
             }
             if let Some(next) = next {
-                self.files.extend(segment.seal()?);
-                self.files.push(rebuild.write_snapshot(next)?);
+                self.sync_later(segment.seal()?)?;
+                self.sync_later([rebuild.write_snapshot(next)?])?;
                 // The log goes on, but a tiered one must not be uploaded with the gap.
                 if next > self.log_end_offset && !self.may_have_gaps(next) && !segment.leaps_to(next) {
                     let base = segment.base_offset();
@@ -509,6 +537,7 @@ impl Opening {
         &mut self,
         segment: &Segment,
         known: Progress,
+        next: Option<Offset>,
         recovery_point: Offset,
         rebuild: &mut Rebuild,
     ) -> Result<Offset, ReadError> {
@@ -520,6 +549,8 @@ impl Opening {
                 false => Checksums::Verified,
             },
             committed: self.committed,
+
+            known_end: next.or(Some(self.checkpointed_end)),
             doubted_from: Some(recovery_point),
             is_synced: self.was_synced,
         };
@@ -542,7 +573,7 @@ impl Opening {
         }
         if let Some((bytes, fault)) = recovered.cut {
             self.report.truncated_bytes += bytes;
-            self.report.kept_aside += usize::from(recovered.next_offset < self.committed);
+            self.report.kept_aside += usize::from(recovered.keeps_rest);
             self.report
                 .fault(|| format!("segment {}: {fault}", segment.base_offset()));
         }

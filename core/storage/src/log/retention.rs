@@ -169,7 +169,8 @@ impl Log {
     /// Nothing is read: a segment whose age is not known stays. [`LogReader::learn_ages`](super::LogReader::learn_ages) comes
     /// first, without the log's lock.
     pub fn delete_old_segments(&mut self, now_ms: i64, high_watermark: Offset) -> io::Result<usize> {
-        if self.is_due_for_upload(now_ms, high_watermark) && self.state == WriteState::Sound {
+        let is_due = self.is_due_for_upload(now_ms, high_watermark) || self.is_due_for_compaction(now_ms);
+        if is_due && self.state == WriteState::Sound {
             self.clear_leftovers()?;
             self.roll_to(self.view.log_end_offset, now_ms).or_else(|error| {
                 match Shortage::behind(&error) {
@@ -183,9 +184,12 @@ impl Log {
         if self.count_old(now_ms, high_watermark) == 0 || !self.try_end_cleaning() {
             return Ok(0);
         }
-        let count = self.count_old(now_ms, high_watermark);
+        let mut count = self.count_old(now_ms, high_watermark);
         if count == self.view.segments.len() {
-            match self.roll_to(self.view.log_end_offset, now_ms) {
+            // Recovery would end the log at the rest of a failed append in a sealed segment.
+            let cleared = self.clear_leftovers();
+            count = self.count_old(now_ms, high_watermark);
+            match cleared.and_then(|()| self.roll_to(self.view.log_end_offset, now_ms)) {
                 // The last one stays until the others have made room for another.
                 Err(error) if count > 1 && Shortage::behind(&error).is_some() => {}
                 rolled => rolled?,
@@ -209,6 +213,14 @@ impl Log {
             }
         }
         Ok(count)
+    }
+
+    /// Whether the active segment has waited for `max.compaction.lag.ms`. No append may come that would roll it.
+    fn is_due_for_compaction(&self, now_ms: i64) -> bool {
+        let active = self.active();
+        self.config.is_compacted_locally()
+            && active.size() > 0
+            && now_ms.saturating_sub(active.created_ms()) > self.config.max_compaction_lag_ms
     }
 
     /// How many of the oldest segments may go.

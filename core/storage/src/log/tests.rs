@@ -5,6 +5,7 @@ mod aside;
 mod cutting;
 mod damage;
 mod deferred;
+mod headers;
 mod journaled;
 mod mirrored;
 mod moving;

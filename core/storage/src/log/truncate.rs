@@ -203,6 +203,8 @@ impl Log {
             now_ms,
             checksums: Checksums::Skipped,
             committed: self.view.log_end_offset,
+
+            known_end: None,
             doubted_from: None,
             is_synced: false,
         };

@@ -11,13 +11,15 @@ mod lookup;
 mod moved;
 mod progress;
 mod ranges;
+mod recover;
 mod scan;
 mod swap;
 mod torn;
 mod transactions;
+mod unchecked;
 
 use std::io::{self, IoSlice};
-use std::ops::Range;
+
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak};
 
@@ -37,6 +39,7 @@ use inherited::Inherited;
 pub(crate) use moved::Extent;
 pub(crate) use progress::{Progress, ProgressTaken, put_part, take_part};
 use ranges::Ranges;
+pub(crate) use recover::{Checksums, RecoverHow, marked_offset};
 pub(crate) use scan::{
     CRC_START, LEGACY_MAX, Scanned, Scanner, Step, first_offset, load, parse_entry, read_full, verify,
 };
@@ -115,17 +118,6 @@ struct ActiveState {
     created_ms: i64,
     /// The largest timestamp of the first batch, which rolling by time goes by.
     first_timestamp: Option<i64>,
-}
-
-/// What a full scan has found.
-#[derive(Debug)]
-pub(crate) struct Recovered {
-    /// The offset after the last sound batch.
-    pub(crate) next_offset: Offset,
-    /// The bytes behind it that were cut off, and why.
-    pub(crate) cut: Option<(u64, String)>,
-    /// Whether those began with a batch that was written whole, and damaged later.
-    pub(crate) is_damaged: bool,
 }
 
 impl Segment {
@@ -455,98 +447,6 @@ impl Segment {
         Ok(Some(next_offset))
     }
 
-    /// Reads the segment behind what is known, keeping it up to the first batch that is not sound, and indexes that anew
-    /// (rules 94, 95). `take` sees each batch that is kept, and yields what it aborts. The segment is active then.
-    pub(crate) fn recover(
-        &self,
-        known: Progress,
-        how: &RecoverHow,
-        mut take: impl FnMut(&Scanned, &dyn DiskFile) -> io::Result<Vec<AbortedTransaction>>,
-    ) -> io::Result<Recovered> {
-        let file = self.log_file()?;
-        let mut length = file.len()?;
-        let mut scanner = Scanner::new(&*file, known.position, length);
-        let (mut indexes, mut aborted, mut next_offset) = (known.indexes, known.aborted, known.next_offset);
-        let mut doubted_from = how.doubted_from;
-        let mut is_damaged = false;
-        let fault = loop {
-            let position = scanner.position();
-            let step = scanner.step()?;
-            let reached = |from: Offset| !matches!(&step, Step::Entry(entry) if entry.last_offset < from);
-            if doubted_from.take_if(|from| reached(*from)).is_some() {
-                // Eviction would take the pages before the position too, which are not in doubt.
-                match step {
-                    Step::End if how.is_synced => break None,
-                    Step::End => file.sync_data()?,
-                    Step::Entry(_) | Step::Broken(_) => file.reload(position)?,
-                }
-                length = file.len()?;
-                scanner.reread(position, length);
-                continue;
-            }
-            let entry = match step {
-                Step::End => break None,
-                Step::Broken(error) => break Some(error.to_string()),
-                Step::Entry(entry) => entry,
-            };
-            if let Some(fault) = self.fault(&entry, next_offset, &*file, how)? {
-                is_damaged = !torn::may_be_torn(&*file, &entry, next_offset)?;
-                scanner.reread(position, length);
-                break Some(fault);
-            }
-            aborted.extend(take(&entry, &*file)?);
-            indexes.take(&Placed::from(&entry), how.interval);
-            next_offset = entry.next_offset();
-        };
-        let sound = scanner.position();
-        if sound < length {
-            if next_offset < how.committed {
-                self.keep_end(&*file, sound..length, next_offset)?;
-            }
-            self.cut(sound)?;
-        }
-        self.write().size = sound;
-        self.set_aborted(aborted);
-        for path in [self.files.offset_index(), self.files.time_index()] {
-            // It may be missing, or have entries of batches that are gone.
-            let index = self.disk.open_or_create(&path)?;
-            if indexes.is_unwritten() && !index.is_empty()? {
-                index.set_len(0)?;
-            }
-        }
-        self.activate(indexes, next_offset, how.now_ms)?;
-        Ok(Recovered {
-            next_offset,
-            cut: fault.map(|fault| (length - sound, fault)),
-            is_damaged,
-        })
-    }
-
-    /// What is wrong with an entry that a scan has found.
-    fn fault(
-        &self,
-        entry: &Scanned,
-        next_offset: Offset,
-        file: &dyn DiskFile,
-        how: &RecoverHow,
-    ) -> io::Result<Option<String>> {
-        // A legacy wrapper's first offset is inside it.
-        let first = if entry.header.is_some() {
-            entry.base_offset
-        } else {
-            entry.last_offset
-        };
-        if first < next_offset || relative(self.files.base_offset, entry.last_offset).is_none() {
-            return Ok(Some(format!(
-                "out of order offset {first}: the next offset is {next_offset}"
-            )));
-        }
-        match how.checksums {
-            Checksums::Verified => Ok(verify(file, entry)?.err().map(|error| error.to_string())),
-            Checksums::Skipped => Ok(None),
-        }
-    }
-
     /// Cuts the file at a position where a batch begins, durably: were it not, a crash after the next append could leave
     /// the old bytes with the new length, and bring back a batch that was gone.
     pub(crate) fn cut(&self, position: u64) -> io::Result<()> {
@@ -554,28 +454,6 @@ impl Segment {
         file.set_len(position)?;
         self.inherited.cut(position);
         file.sync_data()
-    }
-
-    /// Copies what is about to be cut off to a file that no log reads, durably.
-    fn keep_end(&self, file: &dyn DiskFile, range: Range<u64>, from: Offset) -> io::Result<()> {
-        let dir = self.files.dir();
-        let path = aside(&*self.disk, dir, &format!("{:020}.log", from.0))?;
-        // Under this name the next start removes what a full disk has left of it.
-        let unfinished = path.with_extension("tmp");
-        let copy = self.disk.write(&unfinished, &[])?;
-        let mut buffer = Vec::new();
-        let mut position = range.start;
-        while position < range.end {
-            let length =
-                usize::try_from(range.end - position).map_or(COPIED_AT_ONCE, |left| left.min(COPIED_AT_ONCE));
-            buffer.resize(length, 0);
-            file.read_exact_at(&mut buffer, position)?;
-            copy.write_all_at(&[IoSlice::new(&buffer)], position - range.start)?;
-            position += length as u64;
-        }
-        copy.sync_data()?;
-        self.disk.rename(&unfinished, &path)?;
-        self.disk.sync_dir(dir)
     }
 
     /// Takes the segment out of the log, as [`Segment::remove_files`] does, but keeps its batches under another name.
@@ -688,25 +566,4 @@ pub(crate) struct RollQuestion {
     pub(crate) segment_ms: i64,
     /// How far the indexes may grow.
     pub(crate) limits: IndexLimits,
-}
-
-/// How a segment is recovered.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct RecoverHow {
-    pub(crate) interval: u32,
-    pub(crate) now_ms: i64,
-    pub(crate) checksums: Checksums,
-    /// Clients were told of what is below: it is not cut off without a copy.
-    pub(crate) committed: Offset,
-    /// From this offset on, what the cache shows may not be what the disk holds.
-    pub(crate) doubted_from: Option<Offset>,
-    /// Whether the length of the file is known to be durable.
-    pub(crate) is_synced: bool,
-}
-
-/// Whether a scan computes checksums: not of what this process has written itself.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Checksums {
-    Verified,
-    Skipped,
 }

@@ -134,6 +134,14 @@ impl<'a> Scanner<'a> {
         Ok(Step::Entry(scanned))
     }
 
+    /// The next entry; the scanner stays before it.
+    pub(super) fn peek(&mut self) -> io::Result<Step> {
+        let position = self.position;
+        let step = self.step();
+        self.position = position;
+        step
+    }
+
     /// `wanted` bytes from `position` on, or what is there.
     fn bytes_at(&mut self, position: u64, wanted: usize) -> io::Result<&[u8]> {
         let within = |buffer: &Vec<u8>, start: u64| {

@@ -185,7 +185,7 @@ fn a_missing_segment_is_skipped_only_when_no_replica_can_have_it() {
         wait_until(|| fetch(&mut client, "t", 3).error_code == 0 && count(&leader, |it| &it.found) == 1);
         assert_eq!(
             fetch(&mut client, "t", 6).error_code,
-            ErrorCode::CorruptMessage as i16
+            ErrorCode::KafkaStorageError as i16
         );
         follower.restart();
         wait_until(|| fetch(&mut client, "t", 6).error_code == 0);

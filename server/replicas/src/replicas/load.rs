@@ -52,6 +52,8 @@ struct DirLoad<'a> {
     journal: JournalContent,
     /// Whether something of it is not where it belongs.
     is_journal_left: AtomicBool,
+    /// The directories of logs that were truncated at a corrupt batch.
+    corrupt: Mutex<Vec<std::path::PathBuf>>,
     repairs: Mutex<Repairs>,
     descriptors: Descriptors,
     /// The logs that could not be opened for lack of a descriptor.
@@ -223,6 +225,7 @@ fn load_dir(
         now_ms: now_ms(),
         descriptors: open.descriptors,
         refused: AtomicUsize::new(0),
+        corrupt: Mutex::default(),
         superseded,
     };
     let live = folders.iter().filter(|folder| folder.kind == FolderKind::Live);
@@ -239,6 +242,9 @@ fn load_dir(
     let kept: BTreeSet<JournalKey> = offline.map(|(key, _)| key.clone()).collect();
     let mut repairs = load.repairs.into_inner();
     repairs.remember_lacking(log_dir).map_err(OpenError::at(path))?;
+    for dir in load.corrupt.into_inner() {
+        Log::forget_corruption(disk, &dir).map_err(OpenError::at(&dir))?;
+    }
     // Nobody can say what they have.
     let unopened = kept
         .iter()
@@ -432,12 +438,13 @@ impl DirLoad<'_> {
         let recovery = self.recovery();
         recovery.open(folder, key, Arc::new(config.log.clone()), config.durability, |log, report| {
             self.tell_of_repairs(folder, report);
+            self.corrupt.lock().extend(report.damaged_at.map(|_| folder.path.clone()));
             // Below the checkpointed high watermark the caller reports the loss. That checkpoint may be seconds old.
             let end = log.log_end_offset();
-            if report.damaged_at == Some(end) && end >= recovery.high_watermark(partition) {
+            if report.lost_to_corruption(end) && end >= recovery.high_watermark(partition) {
                 let what = format!(
-                    "{partition}: truncated to offset {end} at a corrupt batch; acknowledged records may be lost \
-                     on this replica; check the disk"
+                    "{partition}: truncated to offset {end} at a corrupt or missing batch; acknowledged records may \
+                     be lost on this replica; check the disk"
                 );
                 self.tell_lacking(key.topic_id, partition.partition, what);
             }

@@ -721,7 +721,10 @@ fn committed_records_behind_a_damaged_one_are_cut_off_after_a_crash_and_kept_for
         bytes
     );
     let said = fixture.replicas().repairs()[0].left.join("\n");
-    assert!(said.contains("bytes that include committed records"), "{said}");
+    assert!(
+        said.contains("bytes that may include committed records"),
+        "{said}"
+    );
     assert!(
         folder.join("00000000000000000002.log.damaged").exists(),
         "it is sound"

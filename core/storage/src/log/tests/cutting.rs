@@ -513,3 +513,59 @@ fn old_segments_go_though_there_is_no_room_for_a_new_one() {
     assert_eq!(log.delete_old_segments(NOW, Offset(60)).unwrap(), 1);
     assert_eq!((log.log_start_offset(), log.segment_count()), (Offset(60), 1));
 }
+
+#[test]
+fn retention_does_not_seal_the_rest_of_a_failed_append() {
+    let (disk, config) = (SimDisk::new(1), keep(&LogConfig::default(), None, Some(0)));
+    let mut log = filled(&disk, config.clone(), 1);
+    sync(&mut log);
+    // What a full disk leaves of an append.
+    let part = batch(&["cut short"]).slice(..30);
+    log.active()
+        .log_file()
+        .unwrap()
+        .write_all_at(&[std::io::IoSlice::new(&part)], log.size())
+        .unwrap();
+    log.state = WriteState::Torn;
+    assert_eq!(log.delete_old_segments(NOW, Offset(2)).unwrap(), 1);
+    append(&mut log, &batch(&["acknowledged"]));
+    sync(&mut log);
+    disk.restart();
+    assert_eq!(
+        reopen(&disk, config, Shutdown::Unclean, 0).0.log_end_offset(),
+        Offset(3)
+    );
+}
+
+#[test]
+fn an_idle_compacted_log_rolls_after_its_maximum_compaction_lag() {
+    let mut config = LogConfig {
+        max_compaction_lag_ms: 1_000,
+        ..LogConfig::default()
+    };
+    (config.cleanup.compact, config.cleanup.delete) = (true, false);
+    let mut log = filled(&SimDisk::new(1), config, 1);
+    for (later_ms, segments) in [(1_000, 1), (1_001, 2), (9_000, 2)] {
+        log.delete_old_segments(NOW + later_ms, Offset(2)).unwrap();
+        assert_eq!(log.segment_count(), segments);
+    }
+}
+
+#[test]
+fn the_largest_timestamp_is_never_that_of_a_deleted_record() {
+    let mut log = create(&SimDisk::new(1), LogConfig::default());
+    for times in [[9, 7], [1, 2], [2, 1]] {
+        append(&mut log, &timed(&times, wire::records::Compression::NONE));
+    }
+    for (start, expected) in [Some(0), Some(1), Some(3), Some(3), Some(4), Some(5), None]
+        .into_iter()
+        .enumerate()
+    {
+        log.set_log_start_offset(Offset(start as i64));
+        assert_eq!(
+            log.offset_of_max_timestamp().unwrap().map(|it| it.offset.0),
+            expected,
+            "{start}"
+        );
+    }
+}

@@ -121,6 +121,7 @@ fn a_sound_log_has_nothing_to_tell() {
 
 #[test]
 fn what_clients_were_told_of_is_cut_off_behind_damage_but_not_thrown_away() {
+    // The checkpoint of the high watermark may be seconds old.
     for committed in [0, 40] {
         let disk = SimDisk::new(1);
         let names = closed(&disk);
@@ -148,10 +149,6 @@ fn what_clients_were_told_of_is_cut_off_behind_damage_but_not_thrown_away() {
         let mut kept = files(&disk);
         kept.retain(|name| name.ends_with(".damaged"));
         assert_eq!(kept.len(), report.kept_aside);
-        if committed == 0 {
-            assert_eq!(kept.len(), 0, "nobody knew of it");
-            continue;
-        }
         assert_eq!(kept.len(), names.len());
         let end = format!("{:020}.log.damaged", log.log_end_offset().0);
         assert_eq!(disk.read(&path(&end)).unwrap(), damaged[left..]);

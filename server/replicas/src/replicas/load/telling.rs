@@ -108,7 +108,7 @@ impl DirLoad<'_> {
                 (0, _) => tracing::warn!("{partition}: {fault}"),
                 (bytes, 0) => tracing::warn!("{partition}: {fault}; log recovery truncated {bytes} bytes"),
                 (bytes, _) => self.tell(format!(
-                    "{partition}: {fault}; log recovery truncated {bytes} bytes that include committed \
+                    "{partition}: {fault}; log recovery truncated {bytes} bytes that may include committed \
                      records, and saved them in {} as *.damaged files; inspect them with `gracchus log \
                      dump`, produce again any records that no replica has, then delete the files",
                     folder.path.display()

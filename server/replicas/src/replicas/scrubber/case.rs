@@ -142,9 +142,7 @@ impl Scrubber {
             && partition.accept_gap(start)
         {
             let name = partition.topic_partition();
-            tracing::error!(
-                "{name}: no replica has the missing records before offset {end}; consumers skip them"
-            );
+            tracing::error!("{name}: no replica can fill the gap before offset {end}; consumers skip it");
         }
     }
 

@@ -19,6 +19,7 @@ const FETCH_BYTES: i32 = 1 << 20;
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a wait for an answer looks whether the broker stops.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
+const PAST_ANY_END: Offset = Offset(i64::MAX);
 const STOPS: &str = "the node is shutting down";
 
 /// Another broker that has a replica.
@@ -93,10 +94,14 @@ impl Copies {
                 // Its high watermark is behind, or its log ends here.
                 None => holder.is_in_sync,
             },
-            Ok((code, _)) => !matches!(
-                ErrorCode::from_code(code),
-                Some(ErrorCode::OffsetOutOfRange | ErrorCode::CorruptMessage)
-            ),
+            Ok((code, _)) => match ErrorCode::from_code(code) {
+                Some(ErrorCode::OffsetOutOfRange | ErrorCode::CorruptMessage) => false,
+                // It has the same gap, unless its disk is offline and every offset fails so.
+                Some(ErrorCode::KafkaStorageError) => {
+                    offset == PAST_ANY_END || self.may_have(holder, partition, PAST_ANY_END)
+                }
+                _ => true,
+            },
             Err(_) => true,
         }
     }

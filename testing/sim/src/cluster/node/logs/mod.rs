@@ -254,9 +254,14 @@ impl Logs {
         let (tp, mut fault) = (&key.topic_partition, None);
         let (config, durability) = (self.config.log_of(image, tp), self.durability(image, &tp.topic));
         let log = recovery.open(folder, key, config, durability, |_, report| {
+            // The simulated disk tears writes, and corrupts nothing.
+            let misjudged = report
+                .damaged_at
+                .map(|at| format!("the torn batch at {at} was taken for corrupt"));
             fault = report
                 .journal_fault
-                .as_ref()
+                .clone()
+                .or(misjudged)
                 .map(|fault| format!("{tp}: {fault}"));
         });
         let (log, high_watermark) = (log.map_err(halt)?, recovery.high_watermark(tp));
