@@ -59,8 +59,12 @@ impl HangingBroker {
 
     /// Creates the topic `t` with one partition, which this broker has to lead.
     pub(crate) fn create_topic(&self, broker_ids: &[i32]) {
+        self.create_named("t", broker_ids);
+    }
+
+    pub(crate) fn create_named(&self, name: &str, broker_ids: &[i32]) {
         let topic = CreatableTopic {
-            name: "t".into(),
+            name: name.into(),
             num_partitions: -1,
             replication_factor: -1,
             assignments: vec![CreatableReplicaAssignment {
@@ -75,7 +79,7 @@ impl HangingBroker {
             ..CreateTopicsRequest::default()
         };
         assert_eq!(self.connect().call(7, &request).topics[0].error_code, 0);
-        wait_until(|| self.node().metadata.image().topics.by_name("t").is_some());
+        wait_until(|| self.node().metadata.image().topics.by_name(name).is_some());
     }
 
     /// Syncs of files below this relative path hang from now on.

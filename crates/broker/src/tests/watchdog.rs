@@ -5,6 +5,7 @@
 use broker_replicas::fixture::batch;
 use model::BrokerId;
 use testkit::wait_until;
+use wire::messages::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 
 use crate::tests::hanging_disk::{HangingBroker, produce_request};
 
@@ -82,6 +83,55 @@ fn a_second_directory_that_hangs_is_failed_and_comes_back() {
     });
     broker.release();
     wait_until(|| replicas.working_dirs().len() == 2);
+}
+
+// Its metadata is frozen, so it would never learn of the leaderships that it is given.
+#[test]
+fn a_broker_without_partitions_withdraws_when_its_disk_hangs() {
+    let (controller, broker) = cluster(&["a"]);
+    broker.hang("a");
+    controller.create_topic(&[2, 1]);
+    expect_failover(&controller);
+}
+
+#[test]
+fn a_fetcher_that_hangs_on_a_failed_directory_is_replaced() {
+    let (controller, broker) = cluster(&["a", "b"]);
+    for (topic, dir) in [("t", "a"), ("u", "b")] {
+        controller.create_named(topic, &[1, 2]);
+        wait_until(|| broker.dir.path().join(format!("{dir}/{topic}-0")).exists());
+    }
+    let mut request = produce_request(batch(b"deleted"));
+    request.topic_data[0].name = "u".into();
+    controller.connect().call(9, &request);
+    broker.hang("b");
+    // The fetcher writes the new log start offset to the checkpoint.
+    let partitions = vec![DeleteRecordsPartition {
+        partition_index: 0,
+        offset: 1,
+    }];
+    let topics = vec![DeleteRecordsTopic {
+        name: "u".into(),
+        partitions,
+    }];
+    controller.connect().call(
+        2,
+        &DeleteRecordsRequest {
+            topics,
+            timeout_ms: 1,
+        },
+    );
+    let replicas = broker.node().replicas();
+    wait_until(|| replicas.failed_dirs().len() == 1);
+    let mut client = controller.connect();
+    client.send(9, &produce_request(batch(b"replicated")));
+    wait_until(|| {
+        replicas
+            .partition("t", 0)
+            .unwrap()
+            .bounds()
+            .is_some_and(|(_, end)| end.0 == 1)
+    });
 }
 
 #[test]

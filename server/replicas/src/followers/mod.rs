@@ -22,7 +22,7 @@ use std::thread::JoinHandle;
 use broker_config::secured::Way;
 use broker_runtime::halt::Halt;
 use metadata::{Delta, Image, TopicFate};
-use model::BrokerId;
+use model::{BrokerId, Uuid};
 use node::PartitionKey;
 use parking_lot::Mutex;
 
@@ -47,11 +47,12 @@ struct State {
     /// For each leader.
     fetchers_wanted: usize,
     fetchers: BTreeMap<FetcherId, Running>,
-    /// Threads of fetchers that were too many, and have been told to end.
+    /// Threads of fetchers that were too many or replaced, and have been told to end.
     ending: Vec<JoinHandle<()>>,
     assigned: BTreeMap<PartitionKey, FetcherId>,
     /// Those that are throttled by the metadata, and have caught up since.
     caught_up: BTreeSet<PartitionKey>,
+    failed_dirs: Vec<Uuid>,
     is_stopped: bool,
 }
 
@@ -69,6 +70,7 @@ impl Followers {
             ending: Vec::new(),
             assigned: BTreeMap::new(),
             caught_up: BTreeSet::new(),
+            failed_dirs: Vec::new(),
             is_stopped: false,
         };
         Arc::new_cyclic(|me| Followers {
@@ -93,7 +95,7 @@ impl Followers {
 
     /// Acts on a change of the metadata. Called after [`Replicas::apply`] with the same.
     pub fn apply(&self, image: &Image, delta: &Delta) {
-        let mut changed: Vec<PartitionKey> = Vec::new();
+        let mut changed = self.replace_fetchers_after_disk_failure();
         for (id, change) in &delta.topics {
             changed.extend(change.partitions.iter().map(|index| (*id, *index)));
             if change.fate == TopicFate::Deleted {
@@ -118,6 +120,17 @@ impl Followers {
         self.assign(image, changed);
     }
 
+    /// A fetcher may hang on a directory that has just failed. Returns the partitions that need a new one.
+    fn replace_fetchers_after_disk_failure(&self) -> Vec<PartitionKey> {
+        let (failed, mut state) = (self.replicas.failed_dirs(), self.state.lock());
+        let known = std::mem::replace(&mut state.failed_dirs, failed);
+        if state.failed_dirs.iter().all(|dir| known.contains(dir)) {
+            return Vec::new();
+        }
+        state.end_fetchers_from(0);
+        state.assigned.keys().copied().collect()
+    }
+
     /// Has so many fetchers for each leader from now on: what is followed is dealt out anew where that is another number.
     pub fn resize(&self, image: &Image, fetchers: usize) {
         let followed: Vec<PartitionKey> = {
@@ -128,14 +141,7 @@ impl Followers {
             state.assigned.keys().copied().collect()
         };
         self.assign(image, followed);
-        let mut state = self.state.lock();
-        let too_many = state.fetchers.extract_if(.., |id, _| id.index >= fetchers);
-        let too_many: Vec<Running> = too_many.map(|(_, running)| running).collect();
-        too_many.iter().for_each(|running| running.inbox.stop());
-        state.ending.retain(|thread| !thread.is_finished());
-        state
-            .ending
-            .extend(too_many.into_iter().map(|running| running.thread));
+        self.state.lock().end_fetchers_from(fetchers);
     }
 
     /// Ends every fetcher and waits for it.
@@ -258,6 +264,14 @@ impl Followers {
 }
 
 impl State {
+    fn end_fetchers_from(&mut self, index: usize) {
+        self.ending.retain(|thread| !thread.is_finished());
+        for (_, running) in self.fetchers.extract_if(.., |id, _| id.index >= index) {
+            running.inbox.stop();
+            self.ending.push(running.thread);
+        }
+    }
+
     /// The fetcher of a partition, of which the metadata cannot know that it has caught up.
     fn fetcher_of(&mut self, key: PartitionKey, by_image: Option<FetcherId>) -> Option<FetcherId> {
         if !by_image.is_some_and(|id| id.throttled.is_any()) {

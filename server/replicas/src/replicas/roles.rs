@@ -482,7 +482,8 @@ impl Replicas {
         let dir = hosted.dir();
         dir.leave(hosted.topic_partition());
         // Open files go with the log; who still sends from them keeps them alive.
-        let Some(log) = hosted.take_log() else {
+        // A failed directory may hang, and its next load sets the partition aside.
+        let Some(log) = hosted.take_log().filter(|_| !dir.is_failed()) else {
             return false;
         };
         let path = log.dir().to_owned();

@@ -1,7 +1,7 @@
 //! Acts on a disk that hangs without an error, so that other replicas stop waiting for this broker.
 //!
 //! A hung directory is failed if the broker can do without it. Otherwise the broker withdraws: it asks to be fenced and
-//! closes its clients' connections until the disk responds. A broker that shares no ISR holds up nobody, and is not watched.
+//! closes its clients' connections until the disk responds. The only broker of a cluster is not watched.
 //!
 //! This thread never touches a disk or the lock of a partition. It counts time in its own ticks, so that a pause of the whole
 //! process is not taken for a hang.
@@ -140,9 +140,9 @@ impl Watchdog {
         let replicas = self.monitor.replicas.clone();
         let tick = (self.monitor.config.disks.hang_timeout / TIMEOUT_TICKS).max(Duration::from_millis(1));
         self.follow_dirs(&replicas);
-        // A hang is followed to its end: the broker shares no ISR once it has withdrawn.
+        // A hang is followed to its end.
         let is_stalled = self.dirs.iter().any(|dir| dir.stalled_ticks() > 0);
-        if !is_stalled && !self.shares_an_isr() {
+        if !is_stalled && self.is_only_broker() {
             self.set_withdrawn(None);
             return replicas.keepers.stop.pause(tick * PROBE_TICKS);
         }
@@ -177,11 +177,9 @@ impl Watchdog {
         }
     }
 
-    fn shares_an_isr(&self) -> bool {
-        let (image, id) = (self.monitor.metadata.image(), self.monitor.config.node_id);
-        let mut partitions = image.topics.partitions();
-        image.cluster.brokers().nth(1).is_some()
-            && partitions.any(|(_, _, it)| it.isr.len() > 1 && it.isr.contains(&id))
+    /// Any other broker is watched even without partitions: while its metadata log hangs, it is given leaderships unawares.
+    fn is_only_broker(&self) -> bool {
+        self.monitor.metadata.image().cluster.brokers().nth(1).is_none()
     }
 
     fn act(&mut self) {
