@@ -179,6 +179,7 @@ impl ConsumerGroup {
         match self.members() {
             0 => {
                 self.set_target_epoch(self.facts.group_epoch(), 0);
+                self.schedule.discard_plans();
                 self.report_empty(context);
             }
             // The heartbeats of classic members have nothing assigned.

@@ -36,6 +36,13 @@ pub(crate) struct Schedule {
     ticket: Option<Arc<()>>,
 }
 
+impl Schedule {
+    /// The group is empty. A plan that is still running would pass for that of a next member who raises no epoch.
+    pub(super) fn discard_plans(&mut self) {
+        (self.ticket, self.version, self.matched_version) = (None, None, None);
+    }
+}
+
 /// A group as it was at one moment, to be assigned.
 #[derive(Debug)]
 pub struct Planning {

@@ -424,6 +424,23 @@ fn patterns_are_matched_by_the_host_and_again_when_topics_come() {
     host.expect(beat("a", 2), "3 [0, 1, 2, 3, 0]");
 }
 
+#[test]
+fn a_plan_from_before_a_group_was_empty_does_not_starve_its_next_member() {
+    let mut host = host();
+    host.expect(by_pattern("a", "tu"), "1 []");
+    host.plan();
+    host.expect(beat("a", 1), "2 [0, 1, 2, 3]");
+    host.topics.sizes.lock().unwrap().insert(b'x', 1);
+    host.expect(beat("a", 2), "2");
+    let stale = host.shard.planning("g").unwrap().run();
+    host.expect(beat("a", -1), "-1");
+    host.expect(by_pattern("b", "tu"), "3 []");
+    host.decide(|shard, now| shard.planned(now, stale));
+    host.pass(1_000);
+    host.plan();
+    host.expect(beat("b", 3), "4 [0, 1, 2, 3]");
+}
+
 /// Sees the topics of these letters.
 #[derive(Debug)]
 struct Sees(&'static str);
