@@ -42,6 +42,8 @@ pub enum Happening {
     Warning(String),
     /// This broker is being fenced because its process is dead.
     Died(BrokerId),
+    /// An election begins early, because the process of this leader is dead.
+    LeaderDied(BrokerId),
 }
 
 /// A stretch of the log that is committed.
@@ -149,6 +151,7 @@ impl QuorumController {
             (self.led_ms, self.dead_leader) = (Some(now_ms), None);
         }
         if let Some(id) = followed.filter(|_| is_refusal && self.raft().leader().is_none()) {
+            self.happenings.push(Happening::LeaderDied(id));
             // A separate broker may have the id of a dedicated controller.
             let cluster = &self.image().cluster;
             let process = cluster.controller(id.0).map(|it| it.incarnation_id);

@@ -522,6 +522,11 @@ impl Running {
                 broker,
                 "fencing broker {broker}: it closed its connections and refuses new ones (fast.failover.enable)"
             ),
+            Happening::LeaderDied(BrokerId(old_leader)) => tracing::info!(
+                event = "controller_died",
+                old_leader,
+                "electing a new controller: node {old_leader} refuses connections (fast.failover.enable)"
+            ),
             Happening::Warning(what) => {
                 if let Some(left_out) = self.refusals.permit() {
                     tracing::warn!(left_out, "{what}");

@@ -120,6 +120,7 @@ impl Node {
                 // Whether they do lack some is for the witness to say.
                 Happening::Unclean(_) | Happening::Expired(_) => {}
                 Happening::Died(_) => self.orders.push(Order::Happened(Moment::FencedAsDead)),
+                Happening::LeaderDied(_) => {}
                 Happening::Warning(what) => return Err(Halt(what)),
             }
         }
