@@ -158,6 +158,24 @@ impl<K: Ord + Clone, V: Clone> SharedMap<K, V> {
         self.iter_at(at, place.unwrap_or_else(|place| place))
     }
 
+    /// The entries from `first` to `last`, both included, in order.
+    pub fn between<'a>(
+        &'a self,
+        first: &K,
+        last: &K,
+    ) -> impl DoubleEndedIterator<Item = (&'a K, &'a V)> + use<'a, K, V> {
+        let ((from, start), (to, end)) = (self.find(first), self.find(last));
+        let (start, end) = (
+            start.unwrap_or_else(|place| place),
+            end.map_or_else(|place| place, |place| place + 1),
+        );
+        let entries = (from..=to).filter_map(move |at| {
+            let chunk = self.chunks.get(at)?;
+            chunk.get(if at == from { start } else { 0 }..if at == to { end } else { chunk.len() })
+        });
+        entries.flatten().map(|(key, value)| (key, value))
+    }
+
     /// The entries in order, but for the first ones, of which `is_before` holds: for a place that has no key at hand.
     pub fn iter_after(&self, is_before: impl Fn(&K) -> bool) -> impl Iterator<Item = (&K, &V)> {
         let begins_before = |chunk: &Chunk<K, V>| chunk.first().is_some_and(|(first, _)| is_before(first));
@@ -216,6 +234,23 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    #[test]
+    fn a_range_may_begin_and_end_in_any_chunk() {
+        let mut map = SharedMap::default();
+        for key in (0..1_000).step_by(2) {
+            map.insert(key, ());
+        }
+        for (first, last) in (-1..1_001).flat_map(|first| [-1, 0, 1, 600].map(|more| (first, first + more))) {
+            let expected = (first..=last).filter(|key| map.contains_key(key));
+            assert!(
+                map.between(&first, &last)
+                    .rev()
+                    .map(|(key, ())| *key)
+                    .eq(expected.rev())
+            );
+        }
+    }
 
     proptest! {
         #[test]

@@ -73,7 +73,8 @@ pub(crate) fn decide(state: &State, command: &Command) -> Result<Decision, Fault
         Command::DeleteMode { scope, recursive } => {
             let gone = state
                 .modes
-                .keys()
+                .iter()
+                .map(|(scope, _)| scope)
                 .filter(|it| *it == scope || (*recursive && subject::is_in(scope, it)));
             let records: Vec<_> = gone.map(|it| Record::Mode(it.clone(), None)).collect();
             if records.is_empty() && !scope.is_empty() {

@@ -5,6 +5,7 @@ use std::ops::Deref;
 use std::sync::Arc;
 
 use client::Uuid;
+use model::SharedMap;
 use schemas::dynamic::Resolved;
 use serde_json::Value;
 
@@ -69,6 +70,7 @@ enum Handle {
     Needs(Place),
 }
 
+/// Requests hold clones while it changes, so its large maps share their content.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct State {
     /// The topic that was read; `None` while there is none.
@@ -77,15 +79,15 @@ pub(crate) struct State {
     pub(crate) next_offset: i64,
     /// About the memory that it takes.
     pub(crate) bytes: usize,
-    pub(crate) configs: BTreeMap<String, Config>,
-    pub(crate) modes: BTreeMap<String, Mode>,
+    pub(crate) configs: SharedMap<String, Config>,
+    pub(crate) modes: SharedMap<String, Mode>,
     /// But the default one.
     pub(crate) contexts: BTreeSet<String>,
-    versions: BTreeMap<Place, Arc<Entry>>,
-    index: BTreeSet<(Handle, Place)>,
+    versions: SharedMap<Place, Arc<Entry>>,
+    index: SharedMap<(Handle, Place), ()>,
     highest_ids: BTreeMap<String, i32>,
     /// The weight of each key that has a value, and its spellings, the last used last; none if it has only ours.
-    keys: BTreeMap<String, (usize, Vec<Vec<u8>>)>,
+    keys: SharedMap<String, (usize, Vec<Vec<u8>>)>,
 }
 
 impl State {
@@ -125,8 +127,10 @@ impl State {
             Record::Mode(subject, Some(mode)) => drop(self.modes.insert(subject, mode)),
             Record::Mode(subject, None) => drop(self.modes.remove(&subject)),
             Record::DeleteSubject(subject, Some(last @ 1..)) => {
-                for (_, entry) in self.versions.range_mut((subject.clone(), 1)..=(subject, last)) {
-                    Arc::make_mut(entry).stored.deleted = true;
+                let deleted = self.versions(&subject).take_while(|it| it.version <= last);
+                for mut entry in Vec::from_iter(deleted.cloned()) {
+                    Arc::make_mut(&mut entry).stored.deleted = true;
+                    self.versions.insert(entry.place(), entry);
                 }
             }
             Record::ClearSubject(scope) => {
@@ -147,7 +151,7 @@ impl State {
 
     fn weigh(&mut self, record: &Record, spelled: &[u8], value: Option<&[u8]>) {
         let key = record.key();
-        let before = self.keys.remove(&key);
+        let before = self.keys.remove(&key).map(|(_, before)| before);
         self.bytes -= before.as_ref().map_or(0, |(weight, _)| *weight);
         if let Some(value) = value {
             let text = match record {
@@ -174,13 +178,14 @@ impl State {
 
     fn insert(&mut self, entry: Entry) {
         self.note_id(entry.context().to_owned(), entry.id);
-        self.index
-            .extend(entry.handles().map(|handle| (handle, entry.place())));
+        for handle in entry.handles() {
+            self.index.insert((handle, entry.place()), ());
+        }
         self.versions.insert(entry.place(), Arc::new(entry));
     }
 
     fn remove(&mut self, place: &Place) {
-        if let Some(entry) = self.versions.remove(place) {
+        if let Some((_, entry)) = self.versions.remove(place) {
             for handle in entry.handles() {
                 self.index.remove(&(handle, place.clone()));
             }
@@ -210,15 +215,15 @@ impl State {
 
     /// By subject and version. Here and below, what is soft deleted is among them.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Arc<Entry>> {
-        self.versions.values()
+        self.versions.iter().map(|(_, entry)| entry)
     }
 
     pub(crate) fn versions<'a>(
         &'a self,
         subject: &str,
     ) -> impl DoubleEndedIterator<Item = &'a Arc<Entry>> + use<'a> {
-        let places = (subject.to_owned(), 1)..=(subject.to_owned(), i32::MAX);
-        self.versions.range(places).map(|(_, entry)| entry)
+        let [first, last] = [1, i32::MAX].map(|version| (subject.to_owned(), version));
+        self.versions.between(&first, &last).map(|(_, entry)| entry)
     }
 
     /// Those that are not deleted.
@@ -250,7 +255,11 @@ impl State {
     }
 
     fn found_by(&self, handle: Handle) -> impl Iterator<Item = &Arc<Entry>> {
-        let from = self.index.range((handle.clone(), (String::new(), 0))..);
+        let first = handle.clone();
+        let from = self
+            .index
+            .iter_after(move |(it, _)| *it < first)
+            .map(|(key, ())| key);
         let found = from.take_while(move |(it, _)| *it == handle);
         found.filter_map(|(_, place)| self.versions.get(place))
     }

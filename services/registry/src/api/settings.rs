@@ -56,7 +56,7 @@ impl Call<'_> {
         if method == "GET" {
             return match self.sees_settings(&scope).await? {
                 true if self.falls_back(&scope) => Ok(json!({"mode": state.mode(&scope)})),
-                true if state.modes.contains_key(&scope) => Ok(json!({"mode": state.modes[&scope]})),
+                true if state.modes.contains_key(&scope) => Ok(json!({"mode": state.modes.get(&scope)})),
                 _ => Err(not_configured(40409, &scope, "mode")),
             };
         }
