@@ -105,17 +105,24 @@ impl RefusedBatches {
         if self.overtakes(batch, now_ms, is_known).is_some() {
             return;
         }
+        if !self.has_room(batch.producer_id, now_ms)
+            && let Some((&oldest, _)) = self.0.iter().min_by_key(|(_, it)| it.at_ms)
+        {
+            self.0.remove(&oldest);
+        }
+        let refused = Refused {
+            batch,
+            at_ms: now_ms,
+            has_had_retry: false,
+        };
+        self.0.insert(batch.producer_id, refused);
+    }
+
+    fn has_room(&mut self, producer_id: ProducerId, now_ms: i64) -> bool {
         if self.0.len() >= PRODUCERS_MAX {
             self.0.retain(|_, it| now_ms - it.at_ms < MEMORY_MS);
         }
-        if self.0.len() < PRODUCERS_MAX || self.0.contains_key(&batch.producer_id) {
-            let refused = Refused {
-                batch,
-                at_ms: now_ms,
-                has_had_retry: false,
-            };
-            self.0.insert(batch.producer_id, refused);
-        }
+        self.0.len() < PRODUCERS_MAX || self.0.contains_key(&producer_id)
     }
 
     /// The base sequence of a refused batch that has to be appended before this one. `is_known` tells whether the log knows
@@ -143,11 +150,15 @@ impl RefusedBatches {
             .is_some_and(|first| first >= expected)
     }
 
-    /// Whether a batch that skips the one at `expected` gets one retry, at a leader that has inherited its producer. The previous
+    /// Whether a batch that skips the one at `expected` gets one retry, at a leader that may have inherited its producer. The previous
     /// leader may have just refused that one, and librdkafka can send the next before it has queued the retry.
     pub fn allows_retry(&mut self, batch: Sequence, expected: i32, now_ms: i64) -> bool {
         let is_spent = |it: &Refused| it.batch == batch && it.has_had_retry;
         if batch.first <= expected || self.0.get(&batch.producer_id).is_some_and(is_spent) {
+            return false;
+        }
+        // Producers that evicted each other would be refused for ever.
+        if !self.has_room(batch.producer_id, now_ms) {
             return false;
         }
         self.note(batch, now_ms, || true);
@@ -212,5 +223,23 @@ impl UnhostedBatches {
         }
         let key = (producer_id, partition_hash);
         self.newer.remove(&key).or_else(|| self.older.remove(&key))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_full_table_forgets_its_oldest_refusal_and_not_the_newest() {
+        let batch = |id, first| Sequence {
+            producer_id: ProducerId(id),
+            epoch: ProducerEpoch(0),
+            first,
+        };
+        let mut refused = RefusedBatches::default();
+        (0..=2_000).for_each(|id| refused.note(batch(id, 0), id, || false));
+        assert_eq!(refused.overtakes(batch(2_000, 1), 2_000, || false), Some(0));
+        assert_eq!(refused.0.len(), PRODUCERS_MAX);
     }
 }

@@ -18,7 +18,7 @@ mod watermark;
 
 use model::{BrokerId, LeaderEpoch, Offset, ProducerId};
 use planted::Plant;
-use storage::Log;
+use storage::{Log, LogReader};
 
 pub use append::{Accepted, Acks};
 pub use deletion::Deleted;
@@ -238,6 +238,18 @@ impl<P, F: Clone> Replica<P, F> {
         };
         let oldest = self.log.oldest_producer_offset(producer_id);
         !leading.followers.is_empty() && oldest.is_some_and(|oldest| oldest < leading.epoch_start)
+    }
+
+    /// Whether the first batch of a producer that the log does not know may have gone to an earlier leader.
+    pub fn may_lack_first_batch(&self, producer_id: ProducerId) -> bool {
+        self.leading(None)
+            .is_ok_and(|it| !it.followers.is_empty() && it.leader_epoch > LeaderEpoch(0))
+            && self.log.producer_epoch(producer_id).is_none()
+    }
+
+    /// The log, if this replica serves as the leader in that epoch. Until then, the log may still be replaced.
+    pub fn served_log(&self, leader_epoch: LeaderEpoch) -> Option<LogReader> {
+        self.leading(Some(leader_epoch)).ok().map(|_| self.log.reader())
     }
 
     /// Ends the wait for a durable log once there is one.

@@ -99,7 +99,19 @@ fn a_missing_last_piece_does_not_keep_an_unclean_leader_from_serving() {
         .apply(&Request::Delete(bucket.pieces().split_off(3)))
         .unwrap();
     new.elect_uncleanly(1);
+    // Share groups are cut back to where the epoch starts, which the manifest is about to change.
+    let epoch_start = |it: &Leader| {
+        Some(
+            it.replica
+                .served_log(LeaderEpoch(1))?
+                .epoch_starts()
+                .last()?
+                .start_offset,
+        )
+    };
+    assert_eq!(epoch_start(&new), None);
     new.settle(&bucket);
+    assert_eq!(epoch_start(&new), Some(Offset(4)));
     new.add(1);
     assert_eq!(new.replica.high_watermark(), Offset(5));
 }

@@ -40,9 +40,7 @@ impl HostedPartition {
 
     /// Where each leader epoch begins, oldest first; `None` unless it is led here in `leader_epoch`.
     pub fn epoch_starts(&self, leader_epoch: LeaderEpoch) -> Option<Vec<EpochStart>> {
-        let reader = self.with(|replica, _| {
-            (replica.leader_epoch() == Some(leader_epoch)).then(|| replica.log().reader())
-        })??;
+        let reader = self.with(|replica, _| replica.served_log(leader_epoch))??;
         Some(reader.epoch_starts().to_vec())
     }
 

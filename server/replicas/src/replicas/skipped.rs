@@ -41,6 +41,18 @@ impl HostedPartition {
         earlier
     }
 
+    /// Whether a batch is refused once, because the previous leader may have refused its producer's first one.
+    pub fn awaits_first_batch(&self, batch: Sequence) -> bool {
+        if batch.first == 0
+            || self.with(|replica, _| replica.may_lack_first_batch(batch.producer_id)) != Some(true)
+        {
+            return false;
+        }
+        let mut refused = self.skipped.refused.lock();
+        self.skipped.has_any.store(true, Ordering::Release);
+        refused.allows_retry(batch, 0, steady_ms())
+    }
+
     /// See [`RefusedBatches::explains_gap`] and [`RefusedBatches::allows_retry`].
     pub fn follows_refused(&self, batch: Sequence, expected: i32) -> bool {
         let is_inherited = self.with(|replica, _| replica.has_inherited(batch.producer_id)) == Some(true);

@@ -330,6 +330,10 @@ impl Append {
                     Some(Err(error)) => judged.and(Err(error)),
                     Some(Ok(())) | None => judged,
                 };
+                if judged.is_ok() && sequence.is_some_and(|batch| partition.awaits_first_batch(batch)) {
+                    let why = "this producer's first batch may have gone to the previous leader; retry";
+                    return answer::refused(data.index, Refusal::fixed(ErrorCode::NotEnoughReplicas, why));
+                }
                 match self.append(partition, judged, slot) {
                     Ok(accepted) => {
                         if let Some((mut admitted, producer)) = admitted.zip(transaction) {

@@ -52,7 +52,11 @@ impl Node {
                 .into_iter()
                 .flatten()
                 .for_each(|batch| hosted.refused.note(batch, now_ms, || is_known));
-            if sequence.is_some_and(|batch| hosted.refused.overtakes(batch, now_ms, || is_known).is_some()) {
+            if sequence.is_some_and(|batch| {
+                hosted.refused.overtakes(batch, now_ms, || is_known).is_some()
+                    || hosted.replica.may_lack_first_batch(batch.producer_id)
+                        && hosted.refused.allows_retry(batch, 0, now_ms)
+            }) {
                 orders.push(Order::Happened(Moment::BatchHeldBack));
                 return Err(ErrorCode::NotEnoughReplicas);
             }

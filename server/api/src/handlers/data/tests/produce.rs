@@ -462,6 +462,28 @@ fn a_batch_that_overtakes_one_sent_to_the_previous_leader_is_retried_once() {
     assert_eq!(sent(7), OutOfOrderSequenceNumber, "five batches later");
 }
 
+// librdkafka would report the first batch as delivered along with the second.
+#[test]
+fn a_new_leader_waits_once_for_a_first_batch_that_went_to_the_previous_one() {
+    use ErrorCode::NotEnoughReplicas;
+    // The second producer has expired, and has no earlier batch.
+    for retried in [[0, 1, 2], [1, 2, 3]] {
+        let mut fixture = Fixture::new();
+        let topic_id = fixture.topic("orders", 1, &[]);
+        fixture.apply([MetadataRecord::PartitionChange(PartitionChangeRecord {
+            topic_id,
+            partition_id: 0,
+            leader: 1,
+            replicas: Some(vec![1, 2]),
+            directories: Some(vec![model::Uuid::ZERO; 2]),
+            ..PartitionChangeRecord::default()
+        })]);
+        let sent = |sequence| code(&send(&fixture, idempotent(0, sequence, 1)));
+        assert_eq!([1, 2].map(sent), [NotEnoughReplicas; 2]);
+        assert_eq!(retried.map(sent), [ErrorCode::None; 3]);
+    }
+}
+
 #[test]
 fn no_batch_of_a_new_producer_overtakes_its_refused_first_one() {
     let mut fixture = Fixture::new();

@@ -208,7 +208,7 @@ impl Node {
             .logs
             .partitions
             .get(&key.topic_partition)
-            .map(|it| it.replica.log().reader());
+            .and_then(|it| it.replica.served_log(shared.led_in));
         let mut send = |request| {
             let asked = BTreeMap::from([((key.topic_id, key.topic_partition.partition), request)]);
             Waits::Persister(self.persist(Sender::Leader(key.clone()), asked, now_ms))
