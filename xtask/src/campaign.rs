@@ -9,11 +9,12 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The campaigns that judge the built binary from outside, by foreign clients or by faults.
-pub(crate) const JUDGES: [&str; 23] = [
+pub(crate) const JUDGES: [&str; 24] = [
     "conformance",
     "crash",
     "chaos",
     "starvation",
+    "soak",
     "operations",
     "scrub",
     "crowds",
@@ -169,17 +170,19 @@ const SLICE: u64 = 250_000;
 
 /// Every fuzz target, or those named, each up to its number of executions in this tree.
 pub(crate) fn fuzz(arguments: &[String]) -> Result<()> {
-    let mut runs = RUNS;
+    let (mut runs, mut minutes) = (RUNS, u64::MAX);
     let mut chosen = Vec::new();
     let mut words = arguments.iter();
     while let Some(word) = words.next() {
+        let mut number = || {
+            words
+                .next()
+                .and_then(|n| n.parse().ok())
+                .with_context(|| format!("{word} needs a number"))
+        };
         match word.as_str() {
-            "--runs" => {
-                runs = words
-                    .next()
-                    .and_then(|n| n.parse().ok())
-                    .context("--runs needs a number")?
-            }
+            "--runs" => runs = number()?,
+            "--minutes" => minutes = number()?,
             target => chosen.push(target.to_owned()),
         }
     }
@@ -195,7 +198,10 @@ pub(crate) fn fuzz(arguments: &[String]) -> Result<()> {
     }
     for target in targets {
         let mut done = ledger.executions(target);
-        while done < runs {
+        // The build is not part of the time.
+        fuzz_slice(target, 0, 0)?;
+        let began = std::time::Instant::now();
+        while done < runs && began.elapsed().as_secs() / 60 < minutes {
             let slice = SLICE.min(runs - done);
             let result = fuzz_slice(target, slice, done);
             if result.is_err() {

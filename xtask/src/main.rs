@@ -48,12 +48,13 @@ const HELP: &str = "cargo xtask CHORE
   crash [ARGS..]          kill -9 and power cuts under load; ARGS go to its `crash`
   chaos [ARGS..]          nodes, disks and links of a cluster fail under load; ARGS go to its `chaos`
   starvation [ARGS..]     three nodes compete for the CPU for an hour; ARGS go to its `starvation`
+  soak [--minutes N]      three nodes under churn for two hours: memory, descriptors, threads and latency must stay flat
   operations [ARGS..]     a cluster grows, moves, drains, loses disks and restarts under five client libraries, and is
                           killed meanwhile; ARGS go to its `operations`: [--only STEP] [--kills N] [--partitions N] [--jobs N]
   scrub [ARGS..]          sealed segments of running nodes are damaged, and repaired or reported; ARGS go to its `scrub`
   crowds [ARGS..]         groups of every kind with 10,000 members and 5,000 topics; ARGS go to its `crowds`
   growth [--only KIND] [--up-to N]
-                          the partitions, topics, connections and groups of one node are doubled: what bends
+                          the partitions, topics, connections, groups, ACLs and schemas of one node are doubled: what bends
   tiered [--only LIST] [--gigabytes N]
                           the speed and memory of tiered storage on MinIO, and the restore of a destroyed cluster
   differ [ARGS..]         the same requests to Apache Kafka and to us: where answers differ; ARGS go to its `differ`
@@ -102,12 +103,12 @@ const HELP: &str = "cargo xtask CHORE
   sim [--seeds N] [--jobs N] [ARGS..]
                           the deterministic node by seeds, or a cluster with --cluster NODES, up to N seeds of this commit;
                           --plants looks whether each planted fault is found; other ARGS go to the simulator
-  fuzz [--runs N] [TARGET..]
-                          fuzz campaign up to N executions a target (default 1,000,000) of this commit
+  fuzz [--runs N] [--minutes N] [TARGET..]
+                          fuzz campaign up to N executions a target (default 1,000,000) of this commit, or for N minutes each
 
 Campaigns (crash, chaos, operations, scrub, crowds, growth, tiered, differ, rolling, upgrade, exactly-once, smoke, scenarios, security,
 starvation, interop, files, mixed, move, zookeeper, mirror, import, console, registry, rest, systems, sql, conformance, sim, fuzz, release,
-portable)
+portable, soak)
 note what they found in campaigns/NAME.tsv.
 What their ARGS are say
 `target/counts/conformance CHORE --help` and `target/counts/gracchus-sim --help`, once built. The first run of a chore

@@ -10,7 +10,7 @@ use std::process::ExitCode;
 use benchmarks::{bench, counts, crowds, growth, tiered};
 use clap::{Parser, Subcommand};
 use faults::{
-    chaos, crash, exactly_once, mirror, operations, rolling, scenarios, scrub, starvation, zookeeper,
+    chaos, crash, exactly_once, mirror, operations, rolling, scenarios, scrub, soak, starvation, zookeeper,
 };
 use harness::{coordination, ensemble};
 use suites::{clients, dashboard, differ, files, import, interop, mixed, moving, security};
@@ -47,6 +47,8 @@ enum Command {
     Chaos(chaos::Options),
     /// Starve three nodes of CPU, and check that no broker is fenced.
     Starvation(starvation::Options),
+    /// Run three nodes for hours under churn, and check that memory, descriptors, threads and latency stay flat.
+    Soak(soak::Options),
     /// Grow, move, drain, replace, lose a disk and restart under five client libraries; then kill each step in the middle.
     Operations(operations::Options),
     /// Damage sealed segments of running nodes, and check that they are repaired from a peer, or reported.
@@ -141,6 +143,7 @@ fn main() -> ExitCode {
         Command::Suites(options) => clients::run(&arguments.binary, &arguments.work, options),
         Command::Crash(options) => crash::run(&arguments.binary, &arguments.work, options),
         Command::Chaos(options) => chaos::run(&arguments.binary, &arguments.work, options),
+        Command::Soak(options) => soak::run(&arguments.binary, &arguments.work, options),
         Command::Starvation(options) => starvation::run(&arguments.binary, &arguments.work, options),
         Command::Operations(options) => operations::run(&arguments.binary, &arguments.work, options),
         Command::Scrub(options) => scrub::run(&arguments.binary, &arguments.work, options),

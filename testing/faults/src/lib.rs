@@ -11,6 +11,7 @@ mod power;
 pub mod rolling;
 pub mod scenarios;
 pub mod scrub;
+pub mod soak;
 pub mod starvation;
 mod tiered;
 pub mod zookeeper;

@@ -1,5 +1,6 @@
 //! The requests that make a node grow, and those that are timed. Each fails with the node's words where it is refused.
 
+use std::ops::Range;
 use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Result, ensure};
@@ -94,6 +95,32 @@ pub(super) fn widen(line: &mut Line, partitions: usize) -> Result<()> {
     frame.i8(0);
     frame.end();
     change_topic(line, frame)
+}
+
+/// CreateAcls 2: each number's user may read that number's topic.
+pub(super) fn create_acls(line: &mut Line, numbers: Range<usize>) -> Result<()> {
+    let (topic, literal, prefixed, read, allow) = (2, 3, 4, 3, 3);
+    let mut frame = Frame::new(30, 2);
+    frame.array(numbers.len());
+    for number in numbers.clone() {
+        frame.i8(topic);
+        frame.bytes(format!("pro-{number}").as_bytes());
+        frame.i8(if number % 2 == 0 { literal } else { prefixed });
+        frame.bytes(format!("User:u{number}").as_bytes());
+        frame.bytes(b"*");
+        frame.i8(read);
+        frame.i8(allow);
+        frame.end();
+    }
+    frame.end();
+    let answer = line.call(frame)?;
+    let mut answer = Answer::new(&answer);
+    let _until_results = (answer.i32()?, answer.length()?);
+    for _ in numbers {
+        granted(&mut answer)?;
+        let _no_tags: [u8; 1] = answer.number()?;
+    }
+    Ok(())
 }
 
 /// DeleteTopics 5.

@@ -1,10 +1,11 @@
-//! What bends first when one node has ever more partitions, topics, connections or groups.
+//! What bends first when one node has ever more partitions, topics, connections, groups, ACLs or schemas.
 //!
 //! Each kind is doubled on a node of its own, until a step takes too long or the node refuses it. At each size the costs of
 //! an item are taken, and small requests are timed that concern none of the items. A refusal is told, and is no fault: with
 //! a low `ulimit -Hn` partitions and connections end early. A figure that has grown by `--factor` is one.
 
 mod asking;
+mod registry;
 
 use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpStream};
@@ -21,6 +22,7 @@ use rustix::net::{AddressFamily, SocketType, bind, connect, socket};
 
 use crate::bench::process::{raise_open_files, tree_cpu, tree_resident_mb};
 use asking::{PROBED, PROBES, WIDE};
+use registry::Registry;
 
 /// How far, and what.
 #[derive(Args)]
@@ -49,6 +51,10 @@ enum Kind {
     Connections,
     /// Consumer groups, each with a member and an offset.
     Groups,
+    /// Each for its own user and topic; every other one is prefixed.
+    Acls,
+    /// Avro schemas, each under its own subject.
+    Schemas,
 }
 
 const FIRST: usize = 1_000;
@@ -67,7 +73,7 @@ const PATIENCE: Duration = Duration::from_secs(120);
 
 impl Kind {
     fn is_on_disk(self) -> bool {
-        matches!(self, Kind::Partitions | Kind::Topics)
+        !matches!(self, Kind::Connections | Kind::Groups)
     }
 
     /// What is not as by default.
@@ -76,6 +82,12 @@ impl Kind {
             // Else half of the open files are kept for connections.
             Kind::Partitions | Kind::Topics => &["max.connections=100"],
             Kind::Connections => &["connections.max.idle.ms=1800000"],
+            // The probes are no super user's, so each of them searches the ACLs.
+            Kind::Acls => &[
+                "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+                "allow.everyone.if.no.acl.found=true",
+            ],
+            Kind::Schemas => &[],
             // Members send one heartbeat only.
             Kind::Groups => &[
                 "group.consumer.session.timeout.ms=1800000",
@@ -101,9 +113,12 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         let name = format!("{kind:?}").to_lowercase();
         println!("{name}, with {}", kind.settings().join(" "));
         let home = fresh_dir(&work.join("growth").join(&name))?;
-        let mut node = Node::new(binary, &home, &home.join("data"), kind.settings())?.serving()?;
-        let (is_straight, told) =
-            double(&mut node, kind, options).unwrap_or_else(|error| (false, format!("FAILED: {error:#}")));
+        let registry = (kind == Kind::Schemas).then(Registry::on_free_port).transpose()?;
+        let listener = registry.map(Registry::listener).unwrap_or_default();
+        let settings = [kind.settings(), &[&listener]].concat();
+        let mut node = Node::new(binary, &home, &home.join("data"), &settings)?.serving()?;
+        let (is_straight, told) = double(&mut node, kind, registry, options)
+            .unwrap_or_else(|error| (false, format!("FAILED: {error:#}")));
         is_clean &= is_straight;
         println!("\t{name}: {told}");
     }
@@ -111,10 +126,16 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
 }
 
 /// Prints the table of one kind. Yields whether no figure bends, and what was found in words.
-fn double(node: &mut Node, kind: Kind, options: &Options) -> Result<(bool, String)> {
+fn double(
+    node: &mut Node,
+    kind: Kind,
+    registry: Option<Registry>,
+    options: &Options,
+) -> Result<(bool, String)> {
     let mut line = Line::to(node.bootstrap(), Instant::now() + PATIENCE)?;
     asking::create(&mut line, &[PROBED.to_owned(), WIDE.to_owned()])?;
     asking::await_service(&mut line)?;
+    registry.map_or(Ok(()), Registry::await_service)?;
     let empty_mb = tree_resident_mb(pid(node)?)?;
     let (mut rows, mut held) = (Vec::<Vec<Figure>>::new(), Vec::new());
     let (mut size, mut end) = (0, String::new());
@@ -122,7 +143,7 @@ fn double(node: &mut Node, kind: Kind, options: &Options) -> Result<(bool, Strin
         let items = size..FIRST.max(size * 2);
         let (began, cpu) = (Instant::now(), tree_cpu(pid(node)?)?);
         line.1 = began + Duration::from_secs(options.patience);
-        if let Err(error) = add(kind, items.clone(), &mut line, &mut held) {
+        if let Err(error) = add(kind, registry, items.clone(), &mut line, &mut held) {
             ensure!(node.is_running(), "the broker has ended: {error:#}");
             end = format!(
                 "; the step to {} ends after {:.0?}: {error:#}",
@@ -142,7 +163,7 @@ fn double(node: &mut Node, kind: Kind, options: &Options) -> Result<(bool, Strin
         row.extend(at_rest(pid(node)?, empty_mb, size)?);
         row.extend(probe(&mut line, size)?);
         if kind.is_on_disk() {
-            let seconds = restart(node, &mut line)?;
+            let seconds = restart(node, registry, &mut line)?;
             row.push(("restart-s".to_owned(), seconds, f64::INFINITY));
             row.push(("restart-us".to_owned(), seconds * 1e6 / size as f64, 100.0));
         }
@@ -166,7 +187,13 @@ fn pid(node: &Node) -> Result<u32> {
 }
 
 /// One step, by the deadline of `line`. Connections stay open in `held`.
-fn add(kind: Kind, items: Range<usize>, line: &mut Line, held: &mut Vec<Line>) -> Result<()> {
+fn add(
+    kind: Kind,
+    registry: Option<Registry>,
+    items: Range<usize>,
+    line: &mut Line,
+    held: &mut Vec<Line>,
+) -> Result<()> {
     let (address, deadline) = (line.0.peer_addr()?, line.1);
     let mut batches = items.clone().step_by(BATCH);
     match kind {
@@ -183,6 +210,10 @@ fn add(kind: Kind, items: Range<usize>, line: &mut Line, held: &mut Vec<Line>) -
             }
             Ok(())
         }
+        Kind::Acls => batches.try_for_each(|from| asking::create_acls(line, from..from + BATCH)),
+        Kind::Schemas => registry
+            .context("the node has no registry")?
+            .register(items, deadline),
         Kind::Groups => add_groups(&address.to_string(), &items, deadline),
     }
 }
@@ -247,12 +278,13 @@ fn probe(line: &mut Line, size: usize) -> Result<Vec<Figure>> {
 }
 
 /// The seconds from the signal to stop until records and offsets are taken again.
-fn restart(node: &mut Node, line: &mut Line) -> Result<f64> {
+fn restart(node: &mut Node, registry: Option<Registry>, line: &mut Line) -> Result<f64> {
     let began = Instant::now();
     ensure!(node.stop()?.success(), "the broker did not stop in order");
     node.start()?;
     *line = Line::to(node.bootstrap(), Instant::now() + PATIENCE)?;
     asking::await_service(line)?;
+    registry.map_or(Ok(()), Registry::await_service)?;
     Ok(began.elapsed().as_secs_f64())
 }
 
