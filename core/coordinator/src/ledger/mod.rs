@@ -40,6 +40,8 @@ pub(crate) type OffsetPlace = (Arc<str>, Arc<str>, i32);
 #[derive(Debug, Default, PartialEq)]
 pub(crate) struct Ledger {
     groups: BTreeMap<Arc<str>, LedgerGroup>,
+    /// Each topic with each group that has committed offsets for it.
+    by_topic: BTreeSet<(Arc<str>, Arc<str>)>,
     /// Producer to the offsets that its open transaction wrote.
     pending: BTreeMap<i64, BTreeMap<OffsetPlace, CommittedOffset>>,
     /// The weight of all offsets, those of open transactions too.
@@ -129,6 +131,18 @@ impl Ledger {
         &self.groups
     }
 
+    /// The groups that have offsets for a topic, committed or in an open transaction.
+    pub(crate) fn groups_of(&self, topic: &Arc<str>) -> BTreeSet<&Arc<str>> {
+        let from = self.by_topic.range((Arc::clone(topic), Arc::default())..);
+        let committed = from.take_while(|(it, _)| it == topic).map(|(_, group)| group);
+        let open = self
+            .pending
+            .values()
+            .flat_map(BTreeMap::keys)
+            .filter(|(_, it, _)| it == topic);
+        committed.chain(open.map(|(group, ..)| group)).collect()
+    }
+
     /// What the log knows of a group.
     pub(crate) fn group(&self, group: &str) -> Option<&LedgerGroup> {
         self.groups.get(group)
@@ -190,14 +204,13 @@ impl Ledger {
     fn put(&mut self, place: OffsetPlace, offset: CommittedOffset) {
         let of_topic = topic_weight(&place);
         let (group, topic, partition) = place;
-        let partitions = self
-            .groups
-            .entry(group)
-            .or_default()
-            .offsets
-            .entry(topic)
-            .or_default();
-        self.offset_bytes += weight(&offset) + if partitions.is_empty() { of_topic } else { 0 };
+        let entry = self.groups.entry(Arc::clone(&group)).or_default();
+        let partitions = entry.offsets.entry(topic).or_insert_with_key(|topic| {
+            self.by_topic.insert((Arc::clone(topic), group));
+            self.offset_bytes += of_topic;
+            BTreeMap::new()
+        });
+        self.offset_bytes += weight(&offset);
         self.offset_bytes -= partitions.insert(partition, offset).as_ref().map_or(0, weight);
     }
 
@@ -254,6 +267,13 @@ impl Ledger {
                 .unwrap_or_default();
         });
         self.offset_bytes -= freed;
+        if self
+            .groups
+            .get(group)
+            .is_none_or(|it| !it.offsets.contains_key(topic))
+        {
+            self.by_topic.remove(&(Arc::clone(topic), Arc::clone(group)));
+        }
         for producer in producers {
             if let Some(offsets) = self.pending.get_mut(&producer) {
                 let gone = offsets.remove(&place);

@@ -155,7 +155,10 @@ impl<T> GroupShard<T> {
     /// Group to partition to the id of the topic whose offset is the newest there, committed or under way.
     fn newest_offsets_of(&self, topic: &Arc<str>) -> BTreeMap<Arc<str>, BTreeMap<i32, Uuid>> {
         let mut newest: BTreeMap<Arc<str>, BTreeMap<i32, Uuid>> = BTreeMap::new();
-        for (id, entry) in self.ledger.groups() {
+        for id in self.ledger.groups_of(topic) {
+            let Some(entry) = self.ledger.group(id) else {
+                continue;
+            };
             let kept = entry.offsets.get(topic).into_iter().flatten();
             let mut partitions: BTreeMap<i32, Uuid> = kept
                 .map(|(&partition, offset)| (partition, offset.commit.topic_id))
