@@ -16,7 +16,7 @@ use metadata::image::Tier;
 use model::{LeaderEpoch, Offset};
 use planted::Plant;
 use replication::{Replica, TierLeader, Woken};
-use storage::{CleanerLimits, EpochStart, Random, RemoteState};
+use storage::{CleanerLimits, EpochStart, Random, RemoteState, TierMode};
 
 use crate::bucket::{Bucket, Request, Response, Version};
 use crate::catalog::find_marker;
@@ -373,7 +373,16 @@ impl Task {
             find_marker(bucket, cluster_id).await?;
         }
         let objects = bucket.list_objects(dir.as_str()).await?;
-        if objects.iter().any(|object| Name::of_object(object).is_some()) || self.view.manifest.counter > 0 {
+        // Local retention leaves the epochs behind. It follows an upload, unless that is disabled or was to an earlier generation.
+        let uploads = leader.config.tier.is_some_and(|it| it.mode == TierMode::Copy);
+        let log = leader.log.reader();
+        let first_epoch = log
+            .epoch_starts()
+            .first()
+            .filter(|_| uploads && self.tier.generation == 1);
+        let had_one = self.view.manifest.counter > 0
+            || first_epoch.is_some_and(|it| it.start_offset < log.log_start_offset());
+        if had_one || objects.iter().any(|object| Name::of_object(object).is_some()) {
             return Err(TierError::corrupt(&dir.manifest(), "it does not exist any more"));
         }
         Ok(Manifest::starting_at(leader.replicated_start()))

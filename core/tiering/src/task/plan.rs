@@ -49,13 +49,16 @@ impl Task {
         if start > manifest.start {
             return Some(once_synced(start, Step::Trim(start)));
         }
-        if now_ms >= self.garbage_ms && manifest.garbage.iter().any(|it| it.due_ms <= now_ms) {
+        let upload = self.next_upload(leader, now_ms);
+        // A step that fails by a timeout is due again at once.
+        let [_, may_delete, _, may_sweep] = self.errors.each_ref().map(|it| it.is_none() || upload.is_none());
+        if may_delete && now_ms >= self.garbage_ms && manifest.garbage.iter().any(|it| it.due_ms <= now_ms) {
             return Some(Step::DeleteGarbage);
         }
-        if now_ms >= self.sweep_ms {
+        if may_sweep && now_ms >= self.sweep_ms {
             return Some(Step::Sweep);
         }
-        match self.next_upload(leader, now_ms) {
+        match upload {
             Some(offsets) => Some(once_synced(offsets.end, Step::Upload(offsets))),
             None => {
                 (now_ms >= self.compact_ms && self.wants_compaction(leader, now_ms)).then_some(Step::Compact)

@@ -165,6 +165,17 @@ fn a_restarted_leader_does_not_sweep_what_a_rolled_back_manifest_has_lost() {
 }
 
 #[test]
+fn a_restarted_leader_does_not_start_over_when_all_its_objects_are_gone() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 4));
+    leader.settle(&bucket);
+    leader.replica.take_deleted(i64::MAX).unwrap().remove().unwrap();
+    let (emptied, mut leader) = (Flaky::default(), reopen(leader, |_| {}));
+    assert!(matches!(leader.work(&emptied), Some(TierError::Corrupt { .. })));
+    leader.settle(&bucket);
+    assert_eq!(leader.starts(), (0, 4));
+}
+
+#[test]
 fn a_first_manifest_that_a_deposed_leader_creates_meanwhile_is_accepted() {
     let (bucket, mut old, mut new) = (
         Flaky::default(),
@@ -248,6 +259,11 @@ fn lose_oldest_segment(uploaded: Option<usize>) {
     let path = format!("/data/orders-0/{first:020}.log");
     let mut leader = reopen(leader, |disk| disk.remove_file(Path::new(&path)).unwrap());
     let member = elect_with_follower(&mut leader);
+    if uploaded.is_none() {
+        // That looks the same as the loss of all its objects.
+        assert!(matches!(leader.work(&bucket), Some(TierError::Corrupt { .. })));
+        return assert!(bucket.objects.keys().is_empty());
+    }
     let refusal = TierError::NotUploaded {
         first: Offset(first),
         last: Offset(first + 1),

@@ -521,3 +521,17 @@ fn an_upload_waits_for_the_copy_lag_in_time_or_in_bytes() {
     leader.settle(&bucket);
     assert_eq!(bucket.manifest().end, Offset(6));
 }
+
+#[test]
+fn a_sweep_that_keeps_timing_out_does_not_starve_uploads() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 4));
+    (0..2).for_each(|_| drop(leader.step(&bucket)));
+    bucket.set(Some(("LIST", Fault::Fails)));
+    // The first sweep is due.
+    leader.now_ms += config().file_delete_delay_ms;
+    for _ in 0..20 {
+        leader.step(&bucket);
+        leader.now_ms += LIMITS.interval_ms;
+    }
+    assert!(bucket.count("LIST") > 2 && bucket.manifest().offsets().end > Offset::ZERO);
+}
