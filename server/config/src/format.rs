@@ -109,8 +109,8 @@ pub enum FormatError {
         found: String,
     },
     /// A directory with partitions that nobody knows the owner of.
-    #[error("{} contains partition {folder} but no meta.properties; move its contents elsewhere, or use \
-         another directory in log.dirs", path.display())]
+    #[error("{} contains partition {folder} but no meta.properties; to keep the data, restore that \
+         file (version=1, cluster.id, node.id and directory.id); otherwise move its contents elsewhere", path.display())]
     NotEmpty {
         /// The directory.
         path: PathBuf,

@@ -152,6 +152,13 @@ fn partitions_without_the_metadata_log_that_knows_them() {
     error_of(config(&dir, &[]), "is missing, but");
     assert!(dir.join("orders-0").exists(), "not set aside");
     assert!(!dir.join("__cluster_metadata-0").exists(), "not begun anew");
+    // The same if only its files are gone.
+    std::fs::create_dir(dir.join("__cluster_metadata-0")).unwrap();
+    error_of(
+        config(&dir, &[("controller.quorum.voters", "1@127.0.0.1:1")]),
+        "is missing, but",
+    );
+    assert!(dir.join("orders-0").exists(), "not set aside");
 }
 
 /// A node on three directories that was stopped with a topic of six partitions, two in each.

@@ -245,6 +245,14 @@ impl OpenController<'_> {
         .open(quorum_ms())?;
         // By metadata that are older than they are, partitions would be set aside as nobody's.
         if opened.member.next_offset().0 == 0 && !matches!(self.dir_with_partitions(), Ok(None)) {
+            let raft = opened.member.raft();
+            // No other voter can send it the log.
+            if raft.is_voter()
+                && raft.voters().latest().majority() == 1
+                && let Some(dir) = self.dir_with_partitions()?
+            {
+                return Err(OpenControllerError::LogGone { log: self.log(), dir });
+            }
             opened.member.be_wary();
         }
         for warning in &opened.warnings {
