@@ -51,6 +51,8 @@ pub struct Recovery<'a> {
     pub is_synced: bool,
     /// How much an unclean start may verify beyond what it must, in equal shares per log.
     pub whole_bytes: u64,
+    /// The metadata that says which partitions have other replicas; `None` without a scrubber to repair from them.
+    pub image: Option<&'a Image>,
     /// The wall clock.
     pub now_ms: i64,
 }
@@ -179,7 +181,11 @@ impl Recovery<'_> {
             },
             whole_bytes: self.whole_bytes / all.recovery_points.len().max(1) as u64,
         };
+        let assigned = self
+            .image
+            .and_then(|it| it.topics.by_id(key.topic_id)?.partition(partition.partition));
         let inspected = Inspected {
+            is_replicated: assigned.is_some_and(|it| it.replicas.len() > 1),
             topic_id: Some(key.topic_id),
             // This log may be the first that was found on another file system.
             is_synced: self.is_synced && !self.dir.spans_file_systems(),

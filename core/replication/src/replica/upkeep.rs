@@ -40,6 +40,11 @@ impl<P, F: Clone> Replica<P, F> {
         Ok(deleted)
     }
 
+    /// See [`storage::Log::accept_gap`].
+    pub fn accept_gap(&mut self, segment: Offset) -> bool {
+        self.log.accept_gap(segment)
+    }
+
     /// See [`storage::Log::take_deleted`].
     pub fn take_deleted(&mut self, now_ms: i64) -> Option<DeletedSegments> {
         self.log.take_deleted(now_ms)

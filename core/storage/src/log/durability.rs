@@ -86,7 +86,9 @@ pub(super) struct Durability {
     cut_at: Weak<Offset>,
     /// Where `synced_offset` lies, unless the log was cut since.
     synced_place: Option<Place>,
-    /// The same of `flushed_offset`.
+    /// Where a truncation inside a gap left the log's end. The files end earlier, so no replay could continue from there.
+    pub(super) gap_end: Option<Offset>,
+    /// Where `flushed_offset` lies, unless the log was cut since.
     flushed_place: Option<Place>,
     /// Files beside the active segment's, with the change that made them so.
     files: Vec<(u64, Arc<dyn DiskFile>)>,
@@ -120,6 +122,7 @@ impl Durability {
             synced_offset,
             flushed_offset: synced_offset,
             cut_at: Weak::new(),
+            gap_end: None,
             flushed_place: synced_place,
             synced_place,
             files: Vec::new(),
@@ -282,6 +285,7 @@ impl Durability {
         }
         self.epochs_changed = self.epochs_changed.map(|_| self.change);
         self.resume = ResumePoints::default();
+        self.gap_end.take_if(|gap_end| *gap_end > end);
         self.synced_place = None;
         self.flushed_place = None;
     }
@@ -383,7 +387,8 @@ impl Log {
             .segments
             .first()
             .is_some_and(|first| first.base_offset() <= durability.synced_offset);
-        let tail = self.pieces_behind(synced_place.filter(|_| is_whole), durability.synced_offset);
+        let is_replayable = is_whole && durability.gap_end < Some(durability.synced_offset);
+        let tail = self.pieces_behind(synced_place.filter(|_| is_replayable), durability.synced_offset);
         let tail = tail.map(|pieces| Tail {
             from: durability.synced_offset,
             pieces,

@@ -61,6 +61,8 @@ pub struct Inspected {
     pub topic_id: Option<Uuid>,
     /// Whether the log's file system was synced since the log was last changed. Recovery then syncs only what it changes or doubts.
     pub is_synced: bool,
+    /// Whether other brokers have replicas, from which missing segments can be repaired.
+    pub is_replicated: bool,
 }
 
 /// What opening a log had to repair.
@@ -216,6 +218,7 @@ impl Log {
         let inspected = Inspected {
             topic_id: PartitionMetadata::read(&*place.disk, &place.dir)?.map(|metadata| metadata.topic_id),
             is_synced: false,
+            is_replicated: false,
         };
         Log::open_inspected(place, inspected, checkpoint, config, known, now_ms)
     }
@@ -265,6 +268,11 @@ impl Log {
         opening.whole_bytes = whole_bytes;
         opening.tidy_folder().map_err(failed)?;
         opening.load_epochs().map_err(failed)?;
+        if inspected.is_replicated {
+            opening
+                .keep_start(checkpoint)
+                .map_err(|error| failed(error.into()))?;
+        }
         match checkpoint.shutdown {
             Shutdown::Clean => {
                 opening.check_start();

@@ -198,13 +198,6 @@ impl LogReader {
         Ok(())
     }
 
-    /// Lets readers pass the gap after a segment, until the log is opened again. Returns whether that is a change.
-    pub fn accept_gap(&self, base_offset: Offset) -> bool {
-        let segment = self.segments.get(self.holder(base_offset));
-        let guarded = segment.filter(|it| it.base_offset() == base_offset && it.awaits_repair());
-        guarded.inspect(|it| it.accept_gap()).is_some()
-    }
-
     /// The segments that may hold `offset` or what follows it, with their place in the list.
     pub(super) fn segments_from(&self, offset: Offset) -> impl Iterator<Item = (usize, &Arc<Segment>)> {
         self.segments.iter().enumerate().skip(self.holder(offset))

@@ -23,7 +23,7 @@ use crate::epochs::{EPOCH_FILE, LeaderEpochs};
 use crate::producers::Producers;
 use crate::segment::{
     CLEANED, Checksums, FileKind, Progress, RecoverHow, SWAP, Scanner, Segment, SegmentFiles, Step, Swap,
-    marked_offset, parse_name,
+    can_hold, marked_offset, parse_name,
 };
 use disk::{DiskFile, if_there};
 
@@ -404,6 +404,28 @@ impl Opening {
                 "the log start offset was {start}, but the first segment starts at offset {base}"
             ));
         }
+    }
+
+    /// Puts an empty segment in the place of missing first ones, which makes them a gap that the scrubber repairs. With a later
+    /// log start offset instead, this replica as the leader would make the others delete those records.
+    pub(super) fn keep_start(&mut self, checkpoint: LogCheckpoint) -> io::Result<()> {
+        let Some((epoch, first)) = self.epochs.entries().first().zip(self.segments.first()) else {
+            return Ok(());
+        };
+        let (start, base) = (
+            epoch.start_offset.max(checkpoint.log_start_offset),
+            first.base_offset(),
+        );
+        let is_missing = start < base && !self.may_have_gaps(base) && self.config.tier.is_none();
+        // Recovery ends the log at a gap among the segments that it reads.
+        if is_missing && can_hold(start, base) && base < checkpoint.recovery_point {
+            let disk = &self.place.disk;
+            disk.write(&SegmentFiles::new(&self.dir, start).log(), &[])?;
+            disk.sync_dir(&self.dir)?;
+            self.segments
+                .insert(0, Arc::new(Segment::existing(disk, &self.dir, start, false)?));
+        }
+        Ok(())
     }
 
     /// Batches that cannot be read below what is recovered: what they said of their producers is not known.

@@ -10,6 +10,21 @@ use super::{AbortedTransaction, Log, LogToClean, ReadError};
 use disk::DiskFile;
 
 impl Log {
+    /// Lets readers pass the gap after a segment, until the log is opened again. If no record precedes the gap, the log starts
+    /// behind it. Returns whether that is a change.
+    pub fn accept_gap(&mut self, base_offset: Offset) -> bool {
+        let index = self.holder(base_offset);
+        let segment = self.view.segments.get(index);
+        let Some(segment) = segment.filter(|it| it.base_offset() == base_offset && it.awaits_repair()) else {
+            return false;
+        };
+        segment.accept_gap();
+        if index == 0 && segment.size() == 0 && self.config.tier.is_none() {
+            self.set_log_start_offset(self.end_of(0));
+        }
+        true
+    }
+
     /// The segment that holds an offset, or the first one where the log begins later; `None` unless it is sealed and below
     /// the high watermark.
     pub fn sealed_segment(&self, offset: Offset, high_watermark: Offset) -> Option<SealedSegment> {

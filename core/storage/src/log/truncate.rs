@@ -203,7 +203,6 @@ impl Log {
             now_ms,
             checksums: Checksums::Skipped,
             committed: self.view.log_end_offset,
-
             known_end: None,
             doubted_from: None,
             is_synced: false,
@@ -224,6 +223,8 @@ impl Log {
         }
         if recovered.next_offset == end {
             segment.note_whole();
+        } else {
+            self.durability.gap_end = Some(end);
         }
         let producers = rebuild.finish(end);
         self.snapshot_offset = producers.snapshot_offset;

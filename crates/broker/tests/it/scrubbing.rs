@@ -196,6 +196,41 @@ fn a_missing_segment_is_skipped_only_when_no_replica_can_have_it() {
     }
 }
 
+// As the leader, it would make the others delete those records too.
+#[test]
+fn a_replica_that_lost_its_first_segment_keeps_its_log_start_offset_and_is_repaired() {
+    for is_clean in [true, false] {
+        let [mut follower, _leader] = two();
+        wait_until(|| read(&mut follower.connect(), "t").len() == RECORDS);
+        follower.stop();
+        fs::remove_file(file(&follower, 0, "log")).unwrap();
+        if !is_clean {
+            fs::remove_file(follower.dir().join("data/.kafka_cleanshutdown")).unwrap();
+        }
+        follower.restart();
+        let mut client = follower.connect();
+        wait_until(|| fetch(&mut client, "t", 3).error_code == 0);
+        assert_eq!(fetch(&mut client, "t", 3).log_start_offset, 0);
+        wait_until(|| count(&follower, |it| &it.repaired) == 1);
+        assert_eq!(read(&mut client, "t").len(), RECORDS);
+        follower.stop();
+    }
+}
+
+#[test]
+fn the_log_starts_behind_a_first_segment_that_every_replica_has_lost() {
+    let controller = Node::start(&SETTINGS);
+    let mut nodes = ["2", "3"].map(|id| controller.another_broker(id, &SETTINGS));
+    fill(&nodes[0], &[2, 3]);
+    for node in nodes.iter_mut().rev() {
+        node.stop();
+        fs::remove_file(file(node, 0, "log")).unwrap();
+    }
+    nodes.iter_mut().for_each(Node::restart);
+    let mut client = nodes[0].connect();
+    wait_until(|| fetch(&mut client, "t", 0).error_code == ErrorCode::OffsetOutOfRange as i16);
+}
+
 #[test]
 fn damage_that_stops_the_cleaner_is_repaired_and_compaction_goes_on() {
     let [_, leader] = &two();

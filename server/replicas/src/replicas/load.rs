@@ -363,6 +363,7 @@ impl DirLoad<'_> {
             shutdown: self.last_shutdown.shutdown,
             is_synced: self.is_synced,
             whole_bytes: WHOLE_BYTES,
+            image: Some(self.image),
             now_ms: self.now_ms,
         }
     }

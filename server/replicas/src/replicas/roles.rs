@@ -141,6 +141,24 @@ impl Replicas {
         self.dirs.failed()
     }
 
+    /// Full directories, and offline replicas that no failed directory explains. The metadata shows neither.
+    pub fn local_errors(&self) -> Vec<String> {
+        let full = self.dirs.working().filter(|dir| dir.is_full());
+        let mut errors = Vec::from_iter(
+            full.map(|dir| format!("log directory {} is full", dir.log_dir().path().display())),
+        );
+        let topics = self.topics();
+        let offline = crate::replicas::log_summary::PartitionList::of(
+            topics
+                .offline()
+                .map(|(topic, index)| format!("{}-{index}", topic.name)),
+        );
+        if offline.count() > 0 && self.dirs.working().count() == self.config.log_dirs.len() {
+            errors.push(format!("cannot open the logs of {offline}"));
+        }
+        errors
+    }
+
     /// The directories that take no new partitions.
     pub fn cordoned_dirs(&self) -> Vec<Uuid> {
         Vec::clone(&self.cordoned.load())
@@ -265,10 +283,9 @@ impl Replicas {
         }
     }
 
-    /// Has a partition tried again later, unless its directory does not work.
-    fn hosting_failed(&self, job: &Job<'_>, dir: &HostedDir, error: &std::io::Error) {
-        dir.write_problem(&format!("write to {}-{}", job.topic.name, job.index), error);
-        if !dir.is_failed() {
+    /// Has a partition tried again later, unless it is assigned to a failed directory: the controller learns of that.
+    fn hosting_failed(&self, job: &Job<'_>, dir: &HostedDir) {
+        if !dir.is_failed() || job.placement != Some(Placement::In(dir.id())) {
             self.unhosted.lock().insert((job.topic.id, job.index));
         }
     }
@@ -283,6 +300,7 @@ impl Replicas {
             dir.look_at_place();
         }
         if dir.is_failed() {
+            self.hosting_failed(job, dir);
             return None;
         }
         match dir.create_log(
@@ -299,7 +317,8 @@ impl Replicas {
                 Some(hosted)
             }
             Err(OpenError::Disk { error, .. }) => {
-                self.hosting_failed(job, dir, &error);
+                dir.write_problem(&format!("write to {partition}"), &error);
+                self.hosting_failed(job, dir);
                 None
             }
             Err(error) => {

@@ -226,3 +226,22 @@ fn copies_come_back_from_the_journal_behind_gaps_of_any_width() {
         assert_eq!(contents(&log), offsets.map(|offset| (offset, "a".to_owned())));
     }
 }
+
+#[test]
+fn nothing_is_journaled_behind_a_gap_at_the_end_of_the_files() {
+    let (disk, mut config) = (SimDisk::new(1), LogConfig::default());
+    config.cleanup.compact = true;
+    let mut log = create(&disk, config);
+    let is_journaled = |log: &mut Log, offset| {
+        let builder = wire::records::BatchBuilder::new().with_base_offset(Offset(offset));
+        log.append_as_follower(&with(builder, &["a"]), NOW).unwrap();
+        log.dirty().unwrap().tail().is_some()
+    };
+    assert!(is_journaled(&mut log, 0) && is_journaled(&mut log, 5));
+    log.truncate_to(Offset(5), NOW).unwrap();
+    sync(&mut log);
+    // Recovery would end at 1, and not replay from 5.
+    assert!(!is_journaled(&mut log, 5));
+    sync(&mut log);
+    assert!(is_journaled(&mut log, 6));
+}

@@ -580,6 +580,7 @@ fn syncs_of_recovery(disk: &SimDisk, end: i64) -> u64 {
     let inspected = Inspected {
         topic_id: None,
         is_synced: true,
+        is_replicated: false,
     };
     let checkpoint = checkpoint_at(end, Shutdown::Unclean);
     let known = Known {

@@ -241,6 +241,17 @@ fn a_partition_that_is_not_here_yet_is_made_where_it_was_asked_for() {
 }
 
 #[test]
+fn a_new_partition_whose_preferred_directory_fails_is_created_in_another() {
+    let mut scene = Scene::new(&[]);
+    assert_eq!(scene.ask("later", &scene.dirs[1]), Err(MoveRefused::NotHere));
+    std::fs::write(scene.dirs[1].join("later-0"), "no directory").unwrap();
+    scene.fixture.topic("later", 1, &[]);
+    assert_eq!(scene.fixture.replicas().failed_dirs(), [SECOND]);
+    scene.fixture.try_again();
+    assert!(scene.fixture.replicas().partition("later", 0).is_some());
+}
+
+#[test]
 fn a_move_out_of_a_cordoned_directory_can_be_cancelled() {
     let scene = Scene::new(&[]);
     scene.fixture.replicas().cordoned.store(Arc::new(vec![FIRST]));

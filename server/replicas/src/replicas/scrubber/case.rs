@@ -191,7 +191,7 @@ impl Scrubber {
 
 impl HostedPartition {
     fn accept_gap(&self, segment: Offset) -> bool {
-        self.with(|replica, _| replica.log().reader().accept_gap(segment)) == Some(true)
+        self.with(|replica, _| replica.accept_gap(segment)) == Some(true)
     }
 
     pub(super) fn sealed_segment(&self, offset: Offset) -> Option<SealedSegment> {

@@ -213,6 +213,7 @@ impl Logs {
         }
         let folders = dir.partition_folders().map_err(halt)?;
         let recovery = Recovery {
+            image: None,
             dir,
             checkpoints: &checkpoints,
             journal: &journal,
