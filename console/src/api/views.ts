@@ -394,7 +394,11 @@ single_copy_topics: Array<string>, offline_log_dirs: Array<OfflineDir>,
 /**
  * The first errors of each broker's tiered storage.
  */
-remote_storage_errors: Array<string>, };
+remote_storage_errors: Array<string>,
+/**
+ * Full log directories, and logs that cannot be opened.
+ */
+local_storage_errors: Array<string>, };
 
 /**
  * A topic's records a second, or a group's lag, since the user first looked at it; an hour at most.

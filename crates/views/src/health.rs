@@ -64,10 +64,15 @@ impl Health {
         );
         let mut health = Health::judged(cluster, &topics, &minima, &moving.unwrap_or_default());
         for (broker, answer) in online.into_iter().zip(storage) {
-            let errors = answer.iter().flatten().flat_map(|it| &it.remote_errors);
-            health
-                .remote_storage_errors
-                .extend(errors.map(|error| format!("broker {broker}: {error}")));
+            if let Some(Ok(storage)) = &answer {
+                let named = |error| format!("broker {broker}: {error}");
+                health
+                    .remote_storage_errors
+                    .extend(storage.remote_errors.iter().map(named));
+                health
+                    .local_storage_errors
+                    .extend(storage.local_errors.iter().map(named));
+            }
             health.note_answer(broker, answer.map(|it| Ok(it?.log_dirs)));
         }
         health.without_controller = is_led == Some(false);
@@ -179,6 +184,7 @@ impl Health {
             && self.fenced_brokers.is_empty()
             && self.silent_brokers.is_empty()
             && self.offline_log_dirs.is_empty()
+            && self.local_storage_errors.is_empty()
             && self.remote_storage_errors.is_empty()
             && partitions.iter().all(|names| names.is_empty())
     }

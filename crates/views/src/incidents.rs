@@ -81,6 +81,12 @@ pub(crate) fn incidents<'a>(health: &Health, topics: impl Iterator<Item = &'a To
         advice: "Check the object store with `gracchus bucket check`. Local disks fill up until uploads resume.".to_owned(),
         ..Incident::default()
     }));
+    all.extend(health.local_storage_errors.iter().map(|error| Incident {
+        severity: Severity::Error,
+        cause: format!("Storage is failing on {error}"),
+        advice: "That broker's log names the cause and the remedy.".to_owned(),
+        ..Incident::default()
+    }));
     all.sort_by_key(|it| it.severity);
     all
 }

@@ -42,6 +42,9 @@ pub struct DescribeLogDirsResponse {
     /// Gracchus only: the first errors of the broker's tiered storage.
     #[wire(versions = "2+", tag = 1003)]
     pub remote_errors: Vec<Str>,
+    /// Gracchus only: what keeps the broker from serving although its directories are online.
+    #[wire(versions = "2+", tag = 1004)]
+    pub local_errors: Vec<Str>,
 }
 
 /// An element of [`DescribeLogDirsResponse::results`].

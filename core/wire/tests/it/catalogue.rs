@@ -138,6 +138,7 @@ const OURS: &[&str] = &[
     "trouble",
     "mirrored_after",
     "remote_errors",
+    "local_errors",
     "remote_size",
     "upload_lag_bytes",
     "tier",

@@ -130,6 +130,28 @@ fn a_cluster_outlives_the_node_that_it_began_with() {
 }
 
 #[test]
+fn a_partition_that_cannot_be_opened_is_not_healthy() {
+    let cluster = Cluster::start(
+        tempfile::tempdir().unwrap(),
+        &["1", "--port", &free_port().to_string()],
+    );
+    run_connected(&["produce", "kept", "-b", &cluster.servers], "one\n").ok();
+    let (_, _, folder) = cluster.stop();
+    std::fs::write(
+        folder.path().join("node-1/data/kept-0/partition.metadata"),
+        [0; 40],
+    )
+    .unwrap();
+    let cluster = Cluster::start(folder, &[]);
+    let health = run_connected(&["cluster", "health", "-b", &cluster.servers], "");
+    assert!(
+        health.code == 3 && health.out.contains("kept-0"),
+        "{}",
+        health.out
+    );
+}
+
+#[test]
 fn a_secured_cluster_stays_secured_when_its_nodes_change() {
     let port = free_port();
     let cluster = Cluster::start(

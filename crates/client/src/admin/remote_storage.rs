@@ -20,6 +20,8 @@ pub struct StorageDescription {
     pub remote_logs: BTreeMap<TopicPartition, RemoteLog>,
     /// The first errors of its tiered storage, whichever partitions were asked for.
     pub remote_errors: Vec<String>,
+    /// Full log directories, and logs that cannot be opened.
+    pub local_errors: Vec<String>,
 }
 
 /// The remote part of a partition.
@@ -66,6 +68,7 @@ impl Client {
         }
         Ok(StorageDescription {
             remote_logs,
+            local_errors: response.local_errors.iter().map(ToString::to_string).collect(),
             remote_errors: response.remote_errors.iter().map(ToString::to_string).collect(),
             log_dirs: response.results.into_iter().map(Into::into).collect(),
         })

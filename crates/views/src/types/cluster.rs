@@ -88,6 +88,9 @@ pub struct Health {
     /// The first errors of each broker's tiered storage.
     #[serde(default)]
     pub remote_storage_errors: Vec<String>,
+    /// Full log directories, and logs that cannot be opened.
+    #[serde(default)]
+    pub local_storage_errors: Vec<String>,
 }
 
 /// A log directory that is out of use.

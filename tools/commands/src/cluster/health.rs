@@ -81,6 +81,23 @@ fn partition_lists(health: &Health) -> [(&'static str, &[String]); 4] {
     ]
 }
 
+fn storage_lines(health: &Health) -> String {
+    let mut report = String::new();
+    for dir in &health.offline_log_dirs {
+        report += &format!(
+            "  log directory {} of broker {} is offline: {}\n",
+            dir.path, dir.broker, dir.trouble
+        );
+    }
+    for error in &health.remote_storage_errors {
+        report += &format!("  tiered storage is failing on {error}\n");
+    }
+    for error in &health.local_storage_errors {
+        report += &format!("  {error}\n");
+    }
+    report
+}
+
 fn report(health: &Health) -> String {
     let verdict = if health.is_well() { "healthy: " } else { "" };
     let mut report = format!(
@@ -110,15 +127,7 @@ fn report(health: &Health) -> String {
             );
         }
     }
-    for dir in &health.offline_log_dirs {
-        report += &format!(
-            "  log directory {} of broker {} is offline: {}\n",
-            dir.path, dir.broker, dir.trouble
-        );
-    }
-    for error in &health.remote_storage_errors {
-        report += &format!("  tiered storage is failing on {error}\n");
-    }
+    report += &storage_lines(health);
     for (what, names) in partition_lists(health) {
         let mut names = names.to_vec();
         names.sort_by_key(|it| {

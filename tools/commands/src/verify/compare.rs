@@ -94,6 +94,8 @@ pub struct Cursor {
     gaps: Gaps,
     /// All before it is.
     pub offset: i64,
+    /// The offsets that were passed over because a replica starts later, for the caller to take.
+    pub(crate) skipped: i64,
     /// The highest that a replica has told.
     pub high_watermark: i64,
     /// What was found, for the caller to take.
@@ -121,6 +123,7 @@ impl Cursor {
             high_watermark: offset,
             differences: Vec::new(),
             trouble: None,
+            skipped: 0,
         }
     }
 
@@ -256,7 +259,9 @@ pub async fn round(client: &Client, cursors: &mut [Cursor], max_bytes: i32) -> R
                     cursor.trouble = Some(format!("broker {broker} returned {error}"));
                     if error.code == ErrorCode::OffsetOutOfRange {
                         let start = start_on(client, broker, &cursor.partition).await;
-                        cursor.offset = cursor.offset.max(start.unwrap_or(0));
+                        let skipped = (start.unwrap_or(0) - cursor.offset).max(0);
+                        cursor.skipped += skipped;
+                        cursor.offset += skipped;
                     }
                     // Of a tiered partition, a follower refuses what it has only in the bucket.
                     is_remote |= error.code == ErrorCode::NotLeaderOrFollower

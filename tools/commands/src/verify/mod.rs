@@ -128,6 +128,7 @@ async fn verify(client: &Client, chosen: &Described, bar: &mut Bar) -> anyhow::R
         u64::try_from(end - cursor.offset).unwrap_or(0)
     };
     waiting.retain(|cursor| left(cursor) > 0);
+    let mut skipped = 0;
     let total: u64 = waiting.iter().map(left).sum();
     let (mut reading, mut done, mut advanced_at) = (Vec::new(), 0, Instant::now());
     while !(waiting.is_empty() && reading.is_empty()) {
@@ -139,6 +140,7 @@ async fn verify(client: &Client, chosen: &Described, bar: &mut Bar) -> anyhow::R
             false => tokio::time::sleep(PAUSE).await,
         }
         done += before - reading.iter().map(left).sum::<u64>();
+        skipped += reading.iter_mut().map(take_skipped).sum::<u64>();
         bar.set(done, total);
         let is_stuck = advanced_at.elapsed() >= PATIENCE;
         reading.retain(|cursor| {
@@ -156,5 +158,15 @@ async fn verify(client: &Client, chosen: &Described, bar: &mut Bar) -> anyhow::R
             advanced_at = Instant::now();
         }
     }
-    Ok((findings, done))
+    Ok((findings, done.saturating_sub(skipped)))
+}
+
+/// No difference, since each replica applies retention in its own time.
+fn take_skipped(cursor: &mut Cursor) -> u64 {
+    let skipped = std::mem::take(&mut cursor.skipped).unsigned_abs();
+    if skipped > 0 {
+        let (name, start) = (&cursor.partition, cursor.offset);
+        eprintln!("note: {name}: a replica starts at offset {start}; earlier records were not compared");
+    }
+    skipped
 }

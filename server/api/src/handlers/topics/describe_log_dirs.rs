@@ -80,6 +80,12 @@ impl Handler for DescribeLogDirs {
         Reply::Now(Response {
             results,
             remote_errors: remote_errors(node),
+            local_errors: node
+                .replicas()
+                .local_errors()
+                .into_iter()
+                .map(Into::into)
+                .collect(),
             ..Response::default()
         })
     }
