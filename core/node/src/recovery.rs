@@ -181,8 +181,10 @@ impl Recovery<'_> {
             },
             whole_bytes: self.whole_bytes / all.recovery_points.len().max(1) as u64,
         };
+        // Local retention of a tiered topic looks like the loss of its first segments.
         let assigned = self
             .image
+            .filter(|it| it.tier_generation(&partition.topic) == 0)
             .and_then(|it| it.topics.by_id(key.topic_id)?.partition(partition.partition));
         let inspected = Inspected {
             is_replicated: assigned.is_some_and(|it| it.replicas.len() > 1),

@@ -40,9 +40,9 @@ impl<P, F: Clone> Replica<P, F> {
         Ok(deleted)
     }
 
-    /// See [`storage::Log::accept_gap`].
-    pub fn accept_gap(&mut self, segment: Offset) -> bool {
-        self.log.accept_gap(segment)
+    /// See [`storage::Log::skip_missing_start`].
+    pub fn skip_missing_start(&mut self, offset: Offset) {
+        self.log.skip_missing_start(offset.min(self.high_watermark));
     }
 
     /// See [`storage::Log::take_deleted`].

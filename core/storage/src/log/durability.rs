@@ -141,6 +141,7 @@ impl Durability {
     /// That of a copy which has everything up to the end, durably, with all snapshots. An epoch may have begun since.
     pub(super) fn moved(&self, end: Offset, place: Place) -> Durability {
         let mut moved = Durability::new(end, Some(place));
+        moved.gap_end = self.gap_end;
         moved.generation = self.generation + 1;
         let unwritten = self.snapshots.last().map(|(_, taken)| taken.at);
         moved.found_snapshot(unwritten.or(self.snapshot.map(|(_, taken)| taken)));

@@ -30,6 +30,9 @@ use disk::{DiskFile, if_there};
 /// The most files that recovery keeps open for the sync at its end.
 const OPEN_FILES_MAX: usize = 64;
 
+/// With a base offset, it names a file that marks the empty segment of [`Opening::keep_start`].
+const PLACEHOLDER_MARKER: &str = "segments-missing-from-";
+
 /// Removes segments from the end of a log, newest first, each durably before the next.
 pub(super) fn remove_segments(segments: &[Arc<Segment>]) -> io::Result<()> {
     segments
@@ -146,7 +149,22 @@ impl Opening {
                 }
             }
         }
+        for marker in names.iter().filter(|name| name.starts_with(PLACEHOLDER_MARKER)) {
+            self.remove_placeholder(marker)?;
+        }
         Ok(())
+    }
+
+    /// Each start decides again whether there is to be one: the recovery point may have gone back.
+    fn remove_placeholder(&mut self, marker: &str) -> io::Result<()> {
+        if let [first, _, ..] = &self.segments[..]
+            && first.size() == 0
+            && marker == format!("{PLACEHOLDER_MARKER}{}", first.base_offset())
+        {
+            self.segments.remove(0).remove_files()?;
+        }
+        self.place.disk.remove_file(&self.dir.join(marker))?;
+        self.place.disk.sync_dir(&self.dir)
     }
 
     /// The files in the folder.
@@ -420,8 +438,13 @@ impl Opening {
         // Recovery ends the log at a gap among the segments that it reads.
         if is_missing && can_hold(start, base) && base < checkpoint.recovery_point {
             let disk = &self.place.disk;
-            disk.write(&SegmentFiles::new(&self.dir, start).log(), &[])?;
-            disk.sync_dir(&self.dir)?;
+            for path in [
+                self.dir.join(format!("{PLACEHOLDER_MARKER}{start}")),
+                SegmentFiles::new(&self.dir, start).log(),
+            ] {
+                disk.write(&path, &[])?;
+                disk.sync_dir(&self.dir)?;
+            }
             self.segments
                 .insert(0, Arc::new(Segment::existing(disk, &self.dir, start, false)?));
         }

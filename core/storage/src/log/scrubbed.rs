@@ -10,18 +10,26 @@ use super::{AbortedTransaction, Log, LogToClean, ReadError};
 use disk::DiskFile;
 
 impl Log {
-    /// Lets readers pass the gap after a segment, until the log is opened again. If no record precedes the gap, the log starts
-    /// behind it. Returns whether that is a change.
-    pub fn accept_gap(&mut self, base_offset: Offset) -> bool {
+    /// Moves the log start offset up to `offset`, but only over first segments that are missing.
+    pub fn skip_missing_start(&mut self, offset: Offset) {
+        let is_missing = self
+            .view
+            .segments
+            .first()
+            .is_some_and(|it| it.is_short() && it.size() == 0);
+        if is_missing && self.config.tier.is_none() {
+            self.set_log_start_offset(offset.min(self.end_of(0)));
+        }
+    }
+
+    /// Lets readers pass the gap after a segment, until the log is opened again. Returns whether that is a change.
+    pub fn accept_gap(&self, base_offset: Offset) -> bool {
         let index = self.holder(base_offset);
         let segment = self.view.segments.get(index);
         let Some(segment) = segment.filter(|it| it.base_offset() == base_offset && it.awaits_repair()) else {
             return false;
         };
         segment.accept_gap();
-        if index == 0 && segment.size() == 0 && self.config.tier.is_none() {
-            self.set_log_start_offset(self.end_of(0));
-        }
         true
     }
 

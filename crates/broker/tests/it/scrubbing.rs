@@ -218,6 +218,28 @@ fn a_replica_that_lost_its_first_segment_keeps_its_log_start_offset_and_is_repai
 }
 
 #[test]
+fn missing_first_segments_are_repaired_from_where_the_other_replica_starts() {
+    let controller = Node::start(&SETTINGS);
+    let [mut leader, mut follower] = ["2", "3"].map(|id| controller.another_broker(id, &SETTINGS));
+    fill(&leader, &[2, 3]);
+    wait_until(|| read(&mut follower.connect(), "t").len() == RECORDS);
+    follower.stop();
+    leader.stop();
+    for base in [0, 3] {
+        fs::remove_file(file(&leader, base, "log")).unwrap();
+    }
+    fs::write(
+        follower.dir().join("data/log-start-offset-checkpoint"),
+        "0\n1\nt 0 3\n",
+    )
+    .unwrap();
+    leader.restart();
+    follower.restart();
+    wait_until(|| count(&leader, |it| &it.repaired) == 1);
+    assert_eq!(fetch(&mut leader.connect(), "t", 3).log_start_offset, 3);
+}
+
+#[test]
 fn the_log_starts_behind_a_first_segment_that_every_replica_has_lost() {
     let controller = Node::start(&SETTINGS);
     let mut nodes = ["2", "3"].map(|id| controller.another_broker(id, &SETTINGS));

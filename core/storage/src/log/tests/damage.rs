@@ -98,6 +98,32 @@ fn a_segment_that_is_missing_below_what_recovery_reads_is_told_of() {
 }
 
 #[test]
+fn the_placeholder_of_a_missing_first_segment_does_not_end_a_later_recovery() {
+    let disk = SimDisk::new(1);
+    let names = closed(&disk);
+    disk.remove_file(&Path::new("/data/t-0").join(&names[0])).unwrap();
+    for recovery_point in [40, 40, 0] {
+        let inspected = Inspected {
+            topic_id: None,
+            is_synced: false,
+            is_replicated: true,
+        };
+        let known = Known {
+            whole_bytes: 0,
+            journal: &Default::default(),
+            committed: Offset(40),
+        };
+        let checkpoint = checkpoint_at(recovery_point, Shutdown::Unclean);
+        let (log, _) =
+            Log::open_inspected(place(&disk), inspected, checkpoint, small().into(), known, NOW).unwrap();
+        assert_eq!(
+            (log.log_start_offset() == Offset::ZERO, log.log_end_offset()),
+            (recovery_point > 0, Offset(40))
+        );
+    }
+}
+
+#[test]
 fn what_retention_removed_is_not_missing() {
     let disk = SimDisk::new(1);
     closed(&disk);

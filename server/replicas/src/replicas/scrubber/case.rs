@@ -134,11 +134,26 @@ impl Scrubber {
     fn accept_gap_if_lost(&self, partition: &HostedPartition, sealed: &SealedSegment) {
         let Range { start, end } = sealed.offsets();
         let short = partition.with(|replica, _| replica.log().reader().short_segments());
-        if short.is_some_and(|it| it.contains(&start))
-            && let Some(holders) = self.copies.holders(partition)
-            && !holders
+        let is_short = short.is_some_and(|it| it.contains(&start));
+        let Some(holders) = self.copies.holders(partition).filter(|_| is_short) else {
+            return;
+        };
+        if sealed.size() == 0
+            && partition
+                .bounds()
+                .is_some_and(|(log_start, _)| start <= log_start)
+        {
+            // What every other replica has deleted or lost cannot be repaired, but the rest can.
+            let firsts = holders
                 .iter()
-                .any(|it| self.copies.may_have(it, partition, Offset(end.0 - 1)))
+                .map(|it| self.copies.first_served(it, partition, end));
+            if let Some(first) = firsts.min().flatten() {
+                partition.with(|replica, _| replica.skip_missing_start(first));
+            }
+        }
+        if !holders
+            .iter()
+            .any(|it| self.copies.may_have(it, partition, Offset(end.0 - 1)))
             && partition.accept_gap(start)
         {
             let name = partition.topic_partition();
@@ -191,7 +206,7 @@ impl Scrubber {
 
 impl HostedPartition {
     fn accept_gap(&self, segment: Offset) -> bool {
-        self.with(|replica, _| replica.accept_gap(segment)) == Some(true)
+        self.with(|replica, _| replica.log().accept_gap(segment)) == Some(true)
     }
 
     pub(super) fn sealed_segment(&self, offset: Offset) -> Option<SealedSegment> {

@@ -31,6 +31,13 @@ pub(super) struct Holder {
     leader_epoch: LeaderEpoch,
 }
 
+/// A replica's response.
+struct Fetched {
+    code: i16,
+    log_start_offset: Offset,
+    records: Bytes,
+}
+
 /// See the module.
 pub(super) struct Copies {
     config: Arc<NodeConfig>,
@@ -78,7 +85,7 @@ impl Copies {
         partition: &HostedPartition,
         offset: Offset,
     ) -> Result<Bytes, String> {
-        let (code, records) = self.request(holder, partition, offset)?;
+        let Fetched { code, records, .. } = self.request(holder, partition, offset)?;
         if code != 0 {
             let name = ErrorCode::from_code(code).map_or("unknown error code", ErrorCode::name);
             return Err(format!("fetch failed: {name}"));
@@ -89,12 +96,12 @@ impl Copies {
     /// `false` only if the replica's response shows that it lacks the record.
     pub(super) fn may_have(&self, holder: &Holder, partition: &HostedPartition, offset: Offset) -> bool {
         match self.request(holder, partition, offset) {
-            Ok((0, records)) => match records.first_chunk() {
+            Ok(Fetched { code: 0, records, .. }) => match records.first_chunk() {
                 Some(base_offset) => i64::from_be_bytes(*base_offset) <= offset.0,
                 // Its high watermark is behind, or its log ends here.
                 None => holder.is_in_sync,
             },
-            Ok((code, _)) => match ErrorCode::from_code(code) {
+            Ok(Fetched { code, .. }) => match ErrorCode::from_code(code) {
                 Some(ErrorCode::OffsetOutOfRange | ErrorCode::CorruptMessage) => false,
                 // It has the same gap, unless its disk is offline and every offset fails so.
                 Some(ErrorCode::KafkaStorageError) => {
@@ -106,13 +113,31 @@ impl Copies {
         }
     }
 
-    /// The error code and the batches of one fetch.
+    /// A replica's log start offset, or `known` if its first records are missing too. `known` is an offset that it should have.
+    pub(super) fn first_served(
+        &self,
+        holder: &Holder,
+        partition: &HostedPartition,
+        known: Offset,
+    ) -> Option<Offset> {
+        let start = self
+            .request(holder, partition, known)
+            .ok()
+            .filter(|it| it.code == 0)?
+            .log_start_offset;
+        Some(if self.may_have(holder, partition, start) {
+            start
+        } else {
+            known
+        })
+    }
+
     fn request(
         &self,
         holder: &Holder,
         partition: &HostedPartition,
         offset: Offset,
-    ) -> Result<(i16, Bytes), String> {
+    ) -> Result<Fetched, String> {
         let address = holder.address.as_ref().ok_or("the broker is unavailable")?;
         let name = partition.topic_partition();
         let request = FetchRequest {
@@ -143,15 +168,21 @@ impl Copies {
     }
 }
 
-fn records_of(response: FetchResponse) -> Result<(i16, Bytes), String> {
+fn records_of(response: FetchResponse) -> Result<Fetched, String> {
     let data = response
         .responses
         .into_iter()
         .flat_map(|topic| topic.partitions)
         .next();
     let code = data.as_ref().map_or(response.error_code, |data| data.error_code);
+    let log_start_offset = Offset(data.as_ref().map_or(-1, |data| data.log_start_offset));
     let records = data
         .and_then(|data| data.records)
         .map_or(Ok(Bytes::new()), |it| it.to_bytes());
-    Ok((code, records.map_err(|error| error.to_string())?))
+    let records = records.map_err(|error| error.to_string())?;
+    Ok(Fetched {
+        code,
+        log_start_offset,
+        records,
+    })
 }
