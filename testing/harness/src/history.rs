@@ -226,6 +226,14 @@ impl Told {
             .collect()
     }
 
+    /// The keys of which no record was read from that time on.
+    pub fn unread_since(&self, ms: u64) -> Vec<usize> {
+        let keys = self.keys.iter().enumerate();
+        keys.filter(|(_, key)| key.polled_ms.last() < Some(&ms))
+            .map(|(key, _)| key)
+            .collect()
+    }
+
     /// For each key its longest time without an acknowledgement that ended after `ms`: from when to when.
     pub fn pauses_since(&self, ms: u64) -> Vec<(u64, u64)> {
         let pauses = self.keys.iter().map(|key| longest_pause(&key.acked_ms, ms));

@@ -15,6 +15,9 @@ const DEAD_COORDINATOR: [&str; 2] = [
     "unable to join group session: broker closed the connection",
 ];
 
+/// librdkafka waits up to ten seconds before it connects again to a broker that was down (`reconnect.backoff.max.ms`).
+const READS_RESUME_MAX: Duration = Duration::from_secs(15);
+
 /// The clients, each with how many of its broken promises were handed on.
 pub(super) struct Load(Vec<(Client, usize)>);
 
@@ -69,6 +72,23 @@ impl Load {
             })?;
         }
         Ok(())
+    }
+
+    /// Waits until every group reads all its partitions again.
+    pub(super) fn wait_for_reads(&mut self) -> Result<()> {
+        let since = now_ms();
+        self.0.iter_mut().try_for_each(|(client, _)| {
+            retry(READS_RESUME_MAX, Duration::from_millis(50), || {
+                client.hear()?;
+                let unread = client.told.unread_since(since);
+                ensure!(
+                    unread.is_empty(),
+                    "{} does not read partitions {unread:?}",
+                    client.name
+                );
+                Ok(())
+            })
+        })
     }
 
     /// Of the records that were heard to be acknowledged from that time on.

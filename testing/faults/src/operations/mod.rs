@@ -321,6 +321,7 @@ impl Campaign<'_> {
         let (since, began) = (now_ms(), Instant::now());
         let killed = operator.take(step, target)?;
         let (seconds, latency) = (began.elapsed().as_secs_f64(), operator.load.latency_since(since));
+        operator.load.wait_for_reads()?;
         operator.cluster.verify()?;
         let mut errors = operator.load.errors();
         for told in errors.extract_if(.., |it| killed.is_some() && tells_of_a_kill(it)) {
