@@ -71,7 +71,7 @@ const HELP: &str = "cargo xtask CHORE
   interop [--only LIST]   one data directory, Apache Kafka and us in turns; its tools over our files; one cluster of both
   files [--versions LIST] [--only stopped,killed,old-formats]
                           directories of Apache Kafka 3.2 to 4.4 are opened in place and given back; its old formats of messages
-  mixed [--direction from-kafka|to-kafka] [--kills N] [--kafka 4.3.1|4.4.0]
+  mixed [--direction from-kafka|to-kafka] [--kills N] [--kafka 4.3.1|4.4.0] [--secured] [--dedicated]
                           three nodes of Apache Kafka and three of ours under load: one kind joins, both are killed, the other leaves
   move [--kafka 4.3.1|4.4.0] [--straight]
                           `gracchus move` takes three nodes of Apache Kafka to us under load, a step back at each step, and back

@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use anyhow::{Context as _, Result};
 
 /// Where the nodes of a cluster listen, by node id.
+#[derive(Clone)]
 pub enum Addresses {
     /// On 127.0.0.1: for clients at port `base + id`, and as a controller `controller_offset` above that.
     Loopback { base: i32, controller_offset: i32 },

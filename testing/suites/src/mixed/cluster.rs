@@ -1,4 +1,5 @@
-//! Nodes of Apache Kafka and of ours that come and go in one cluster: each is broker and controller, and the quorum is dynamic.
+//! Nodes of Apache Kafka and of ours that come and go in one cluster: the quorum is dynamic, and each broker is a controller
+//! too, or has a dedicated one that comes and goes with it.
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -12,16 +13,18 @@ use harness::peers::KAFKA_NODE;
 use harness::ports::Addresses;
 use harness::time::retry;
 
+use super::security::{self, Security};
 use super::tools::{JAVA_OPTIONS, Tools};
 
 /// The timeout of every wait.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(240);
 pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
+/// The ids of dedicated controllers are so far above those of their brokers.
+const BROKERS: i32 = 6;
+
 /// Snapshots are frequent and the log behind them goes soon, so that a node that joins needs one of the other kind.
-const SETTINGS: &str = "process.roles=broker,controller
-controller.listener.names=CONTROLLER
-listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
+const SETTINGS: &str = "controller.listener.names=CONTROLLER
 default.replication.factor=3
 min.insync.replicas=2
 offsets.topic.num.partitions=6
@@ -65,7 +68,11 @@ pub(crate) enum Kind {
 impl Kind {
     /// That of a node.
     pub(crate) fn of(id: i32) -> Kind {
-        if id <= 3 { Kind::Theirs } else { Kind::Ours }
+        if (id - 1) % BROKERS < 3 {
+            Kind::Theirs
+        } else {
+            Kind::Ours
+        }
     }
 
     /// The nodes of this kind.
@@ -100,6 +107,9 @@ pub(crate) struct Cluster {
     /// The release of Apache Kafka.
     pub(crate) version: String,
     session_ms: u32,
+    /// The dedicated controllers, if the brokers are none.
+    pub(super) controllers: Option<cluster::Cluster>,
+    pub(super) security: Option<Security>,
 }
 
 impl Cluster {
@@ -107,7 +117,7 @@ impl Cluster {
     pub(crate) fn new(binary: &Path, home: &Path, version: &str, session_ms: u32) -> Result<Cluster> {
         let home = fresh_dir(home)?;
         let tools = Tools::start(&home, version)?;
-        let addresses = Addresses::in_block(12_000..15_000, 15, 6)?;
+        let addresses = Addresses::in_block(12_000..15_000, 25, 12)?;
         let mut nodes = cluster::Cluster::new(&binary.canonicalize()?, &home, addresses)?;
         nodes.stop_timeout = TIMEOUT;
         Ok(Cluster {
@@ -115,16 +125,65 @@ impl Cluster {
             tools,
             version: version.to_owned(),
             session_ms,
+            controllers: None,
+            security: None,
         })
+    }
+
+    /// Gives each broker that is started from now on a dedicated controller.
+    pub(super) fn dedicate_controllers(&mut self) -> Result<()> {
+        let nodes = &self.nodes;
+        let mut controllers = cluster::Cluster::new(&nodes.binary, &nodes.home, nodes.addresses.clone())?;
+        controllers.stop_timeout = TIMEOUT;
+        self.controllers = Some(controllers);
+        Ok(())
+    }
+
+    /// The id of a broker's controller.
+    pub(super) fn controller_of(&self, broker: i32) -> i32 {
+        broker + if self.controllers.is_some() { BROKERS } else { 0 }
+    }
+
+    /// The id of a controller's broker.
+    pub(super) fn broker_of(&self, controller: i32) -> i32 {
+        controller - self.controller_of(0)
+    }
+
+    /// The brokers or the dedicated controllers, whichever has this id.
+    pub(super) fn group_of(&mut self, id: i32) -> &mut cluster::Cluster {
+        self.controllers
+            .as_mut()
+            .filter(|_| id > BROKERS)
+            .unwrap_or(&mut self.nodes)
+    }
+
+    /// The flags with which Apache Kafka's tools reach a controller.
+    pub(super) fn controller_flags(&self, id: i32) -> String {
+        let config = self
+            .security
+            .as_ref()
+            .map(|it| format!(" --command-config {}", it.client_file.display()));
+        format!(
+            "--bootstrap-controller {}{}",
+            self.nodes.addresses.controller(id),
+            config.unwrap_or_default()
+        )
     }
 
     /// Starts three nodes of one kind as the first voters, at the feature levels of the Apache Kafka release.
     pub(crate) fn begin(&mut self, kind: Kind) -> Result<()> {
-        let voters = self.nodes.initial_controllers(kind.ids());
+        let voters = self
+            .nodes
+            .initial_controllers(kind.ids().map(|id| self.controller_of(id)));
+        let user = if self.security.is_some() {
+            security::ADD_USER
+        } else {
+            ""
+        };
         let release = self.version.rsplit_once('.').map_or("", |it| it.0);
         self.launch(
             kind,
-            &format!("--release-version {release} --initial-controllers {voters}"),
+            &format!("--release-version {release} --initial-controllers {voters}{user}"),
         )
     }
 
@@ -135,7 +194,10 @@ impl Cluster {
 
     fn launch(&mut self, kind: Kind, flags: &str) -> Result<()> {
         for id in kind.ids() {
-            self.launch_from(id, flags, &str::to_owned)?;
+            self.launch_from(self.controller_of(id), flags, &str::to_owned)?;
+            if self.controllers.is_some() {
+                self.launch_from(id, "--no-initial-controllers", &str::to_owned)?;
+            }
         }
         self.nodes.wait_until_serving()
     }
@@ -149,28 +211,42 @@ impl Cluster {
     ) -> Result<()> {
         let properties = change(&self.properties(id));
         if Kind::of(id) == Kind::Ours {
-            self.nodes
-                .add(id, self.nodes.configure(id, &self.nodes.binary, &properties)?);
-            return self
-                .nodes
-                .format(id, &flags.split(' ').collect::<Vec<_>>())?
-                .launch();
+            let group = self.group_of(id);
+            group.add(id, group.configure(id, &group.binary, &properties)?);
+            return group.format(id, &flags.split(' ').collect::<Vec<_>>())?.launch();
         }
         let node = self.nodes.configure(id, Path::new(KAFKA_NODE), &properties)?;
         let file = node.properties().display().to_string();
         self.tools
             .run(&format!("kafka-storage format -t {CLUSTER_ID} -c {file} {flags}"))?;
         let node = node.under(self.environment("SharedArchiveFile"));
-        self.nodes.add(id, node).launch()
+        self.group_of(id).add(id, node).launch()
     }
 
     /// A node's server.properties, which is the same for both kinds.
     fn properties(&self, id: i32) -> String {
-        let listeners = self.nodes.addresses.listeners(id);
-        let controllers: Vec<String> = (1..=6).map(|id| self.nodes.addresses.controller(id)).collect();
+        let (addresses, mut roles, mut listeners) = (&self.nodes.addresses, Vec::new(), Vec::new());
+        if id <= BROKERS {
+            roles.push("broker");
+            listeners.push(format!("PLAINTEXT://{}", addresses.client(id)));
+            // No dedicated controller needs its port for clients.
+            listeners.extend(
+                self.security
+                    .as_ref()
+                    .map(|_| format!("BROKERS://{}", addresses.client(id + BROKERS))),
+            );
+        }
+        if id > BROKERS || self.controllers.is_none() {
+            roles.push("controller");
+            listeners.push(format!("CONTROLLER://{}", addresses.controller(id)));
+        }
+        let (roles, listeners) = (roles.join(","), listeners.join(","));
+        let security = self.security.as_ref().map_or(security::NONE, |it| &it.properties);
+        let controllers =
+            Vec::from_iter((1..=BROKERS).map(|id| addresses.controller(self.controller_of(id))));
         format!(
-            "node.id={id}\nlisteners={listeners}\nadvertised.listeners={listeners}\nlog.dirs={}\n\
-             controller.quorum.bootstrap.servers={}\nbroker.session.timeout.ms={}\n{SETTINGS}\n",
+            "node.id={id}\nprocess.roles={roles}\nlisteners={listeners}\nadvertised.listeners={listeners}\nlog.dirs={}\n\
+             controller.quorum.bootstrap.servers={}\nbroker.session.timeout.ms={}\n{security}\n{SETTINGS}\n",
             self.data(id).display(),
             controllers.join(","),
             self.session_ms,
@@ -236,6 +312,9 @@ impl Cluster {
         self.nodes.wait_until_serving()?;
         let partitions = at_length(|| self.nodes.check_three_replicas());
         self.nodes.wait_until_serving()?;
+        self.controllers
+            .as_mut()
+            .map_or(Ok(()), cluster::Cluster::wait_until_serving)?;
         partitions
     }
 

@@ -38,7 +38,7 @@ pub(super) fn run(cluster: &mut Cluster, load: &mut Load, kills: usize) -> Resul
         quorum::hand_to(cluster, ruling)?;
         for kind in [ruling.other(), ruling] {
             let (side, began) = (sides.entry(kind).or_default(), Instant::now());
-            let controller = quorum::status(cluster)?.leader;
+            let controller = cluster.broker_of(quorum::status(cluster)?.leader);
             let spared = kind
                 .ids()
                 .into_iter()
@@ -105,12 +105,16 @@ fn kill_leader(cluster: &mut Cluster, load: &mut Load, victim: i32) -> Result<Ve
     anyhow::bail!("no node of the other kind takes over")
 }
 
-/// Kills a node under a busy load, and starts it again at once: it is let in when its session has ended.
+/// Kills a node under a busy load, and starts it again at once: it is let in when its session has ended. Its dedicated
+/// controller dies with it if that is the active one.
 pub(super) fn kill(cluster: &mut Cluster, load: &mut Load, victim: i32) -> Result<()> {
+    let active = quorum::status(cluster)?.leader;
+    let controller = Some(active).filter(|it| *it != victim && cluster.broker_of(*it) == victim);
+    let mut victims = controller.into_iter().chain([victim]);
     load.busy()?;
     std::thread::sleep(BUSY);
-    cluster.nodes.kill(victim)?;
+    victims.clone().try_for_each(|id| cluster.group_of(id).kill(id))?;
     load.calm()?;
     note(&cluster.nodes.home, &format!("node {victim} was killed"))?;
-    cluster.nodes.resume(victim)
+    victims.try_for_each(|id| cluster.group_of(id).resume(id))
 }

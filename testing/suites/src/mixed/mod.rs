@@ -3,6 +3,7 @@
 //! Under load the second kind joins, votes and takes replicas. Under a controller of each kind, Kafka's tools and settings are
 //! tried on both. Leaders of both are killed. Then the first kind leaves, and all that the clients were told is judged.
 
+mod acls;
 pub(crate) mod cluster;
 mod configs;
 mod files;
@@ -11,6 +12,7 @@ mod kills;
 pub(crate) mod load;
 mod quorum;
 mod replicas;
+mod security;
 mod tools;
 
 use std::fs;
@@ -46,6 +48,12 @@ pub struct Options {
     /// Do not try the tools and settings while the cluster is mixed.
     #[arg(long)]
     only_kills: bool,
+    /// Use TLS and SCRAM between the nodes, and ACLs for the clients.
+    #[arg(long)]
+    secured: bool,
+    /// Run the controllers as processes of their own.
+    #[arg(long)]
+    dedicated: bool,
     /// Run again what this binary has passed.
     #[arg(long)]
     restart: bool,
@@ -73,7 +81,12 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
             Direction::FromKafka => (Kind::Theirs, "from"),
             Direction::ToKafka => (Kind::Ours, "to"),
         };
-        let rest = if options.only_kills { " and no tools" } else { "" };
+        let notes = [
+            (options.only_kills, " and no tools"),
+            (options.secured, ", secured"),
+            (options.dedicated, ", dedicated controllers"),
+        ];
+        let rest: String = notes.iter().filter(|it| it.0).map(|it| it.1).collect();
         let name = format!(
             "{word} Apache Kafka {}, {} kills a side{rest}:",
             options.kafka, options.kills
@@ -84,6 +97,13 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         }
         let home = work.join(format!("{word}-{}", options.kafka));
         let mut cluster = Cluster::new(binary, &home, &options.kafka, options.session_ms)?;
+        cluster.security = options
+            .secured
+            .then(|| security::Security::create(&cluster.nodes.home))
+            .transpose()?;
+        if options.dedicated {
+            cluster.dedicate_controllers()?;
+        }
         record(&rounds, &name, &home, live(&mut cluster, first, options))?;
     }
     Ok(true)
@@ -110,6 +130,9 @@ fn live(cluster: &mut Cluster, first: Kind, options: &Options) -> Result<String>
     };
     cluster.archive_classes()?;
     cluster.begin(first)?;
+    if options.secured {
+        acls::grant(cluster, cluster.controller_of(first.ids()[0]))?;
+    }
     let words = format!(
         "--create --if-not-exists --topic {} --partitions {}",
         configs::TOPIC,
@@ -122,7 +145,7 @@ fn live(cluster: &mut Cluster, first: Kind, options: &Options) -> Result<String>
     second
         .ids()
         .into_iter()
-        .try_for_each(|id| quorum::add(cluster, id))?;
+        .try_for_each(|id| quorum::add(cluster, cluster.controller_of(id)))?;
     replicas::spread(cluster)?;
     load.wait_for_all()?;
     tell(cluster, &format!("three more, {second}, vote and have replicas"))?;
@@ -130,6 +153,9 @@ fn live(cluster: &mut Cluster, first: Kind, options: &Options) -> Result<String>
         quorum::hand_to(cluster, kind)?;
         quorum::check(cluster)?;
         configs::check(cluster)?;
+        if options.secured {
+            acls::check(cluster)?;
+        }
         files::check(cluster)?;
         load.hear()?;
         tell(
@@ -145,7 +171,7 @@ fn live(cluster: &mut Cluster, first: Kind, options: &Options) -> Result<String>
         &format!("replicas of both kinds hold the same {compared} bytes"),
     )?;
     leave(cluster, first)?;
-    let controller = quorum::status(cluster)?.leader;
+    let controller = cluster.broker_of(quorum::status(cluster)?.leader);
     kills::kill(cluster, &mut load, controller)?;
     quorum::check(cluster)?;
     load.wait_for_all()?;
@@ -176,8 +202,13 @@ fn leave(cluster: &mut Cluster, kind: Kind) -> Result<()> {
         ))
     };
     for id in kind.ids() {
-        quorum::remove(cluster, id)?;
+        let controller = cluster.controller_of(id);
+        quorum::remove(cluster, controller)?;
         cluster.nodes.remove(id)?;
+        cluster
+            .controllers
+            .as_mut()
+            .map_or(Ok(()), |it| it.remove(controller))?;
         at_length(|| tool(cluster, &format!("unregister --id {id}")))?;
     }
     at_length(|| {

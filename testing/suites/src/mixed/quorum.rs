@@ -42,7 +42,7 @@ pub(super) fn status(cluster: &Cluster) -> Result<Status> {
 
 /// Has a controller vote. It is refused until it has caught up, and while another change is under way.
 pub(super) fn add(cluster: &mut Cluster, id: i32) -> Result<()> {
-    let file = cluster.nodes.node(id)?.properties().display().to_string();
+    let file = cluster.group_of(id).node(id)?.properties().display().to_string();
     at_length(|| {
         if !status(cluster)?.voters.contains_key(&id) {
             let printed = cluster.tool(TOOL, &format!("--command-config {file} add-controller"))?;
@@ -99,10 +99,7 @@ pub(super) fn hand_to(cluster: &mut Cluster, kind: Kind) -> Result<i32> {
 /// Asked at any member, as a broker and as a controller, the tool says that the members vote and keep up.
 pub(super) fn check(cluster: &Cluster) -> Result<()> {
     let doors = |id| {
-        let controller = format!(
-            "--bootstrap-controller {}",
-            cluster.nodes.addresses.controller(id)
-        );
+        let controller = cluster.controller_flags(cluster.controller_of(id));
         [
             format!("--bootstrap-server {}", cluster.nodes.address(id)),
             controller,
@@ -112,7 +109,11 @@ pub(super) fn check(cluster: &Cluster) -> Result<()> {
         at_length(|| {
             let status = parse(&cluster.tools.run(&format!("{TOOL} {door} describe --status"))?)?;
             ensure!(
-                status.voters.keys().eq(&cluster.nodes.ids()),
+                status
+                    .voters
+                    .keys()
+                    .map(|id| cluster.broker_of(*id))
+                    .eq(cluster.nodes.ids()),
                 "the voters are {:?}",
                 status.voters
             );

@@ -18,7 +18,8 @@ pub(super) const JAVA_OPTIONS: &str = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC 
 /// How much of what a tool printed is kept in the log.
 const NOTED_MAX: usize = 3000;
 
-const CLASSES: [(&str, &str); 10] = [
+const CLASSES: [(&str, &str); 11] = [
+    ("kafka-acls", "org.apache.kafka.tools.AclCommand"),
     ("kafka-cluster", "org.apache.kafka.tools.ClusterTool"),
     ("kafka-configs", "org.apache.kafka.tools.ConfigCommand"),
     (
