@@ -13,6 +13,7 @@ use harness::random::Random;
 use rustix::process::Signal;
 
 use super::clocks::Clocks;
+use super::hang::Frozen;
 use super::network::Network;
 use super::throttle::Throttle;
 use crate::power::Image;
@@ -37,6 +38,8 @@ pub(crate) enum Storage {
 
 /// The nodes, their disks and links. Nodes are numbered from 0, and have the ids in [`IDS`].
 pub(crate) struct Cluster {
+    /// Before the nodes, so that it is dropped first.
+    frozen: Option<Frozen>,
     // Dropped in this order.
     throttles: Vec<Throttle>,
     /// On ZooKeeper, a node that is cut off from clients is cut off from the ensemble too, which never loses power.
@@ -73,6 +76,7 @@ impl Cluster {
         let bucket = minio.as_ref().map(tiered::properties).unwrap_or_default();
         let mut cluster = Cluster {
             throttles: Vec::new(),
+            frozen: None,
             nodes: cluster::Cluster::new(binary, home, network.addresses())?,
             minio,
             clocks,
@@ -192,6 +196,12 @@ impl Cluster {
         Ok(())
     }
 
+    /// Blocks every write to the disk of a node.
+    pub(crate) fn hang_disk(&mut self, number: usize) -> Result<()> {
+        self.frozen = Some(Frozen::freeze(self.disk(number)?.mount_point())?);
+        Ok(())
+    }
+
     /// Has the calendar clock of a node jump.
     pub(crate) fn skew_clock(&mut self, number: usize, seconds: i64) -> Result<()> {
         let pid = self.node(number)?.pid().context("the node runs")?;
@@ -268,6 +278,7 @@ impl Cluster {
         }
         self.disks.iter().try_for_each(Image::make_room)?;
         self.throttles.clear();
+        self.frozen = None;
         self.minio.iter_mut().try_for_each(Minio::resume)?;
         self.clocks.iter().try_for_each(Clocks::set_right)?;
         let mut broken = self.start_missing()?;

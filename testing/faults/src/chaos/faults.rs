@@ -30,6 +30,8 @@ pub(crate) enum Kind {
     FullDisk,
     /// One or two disks take few writes a second.
     SlowDisk,
+    /// A disk takes no write, and reports no error.
+    HungDisk,
     /// Calendar clocks jump, each its own way.
     Clock,
     /// The bucket is killed or paused.
@@ -49,7 +51,7 @@ pub(crate) struct Struck {
 }
 
 impl Kind {
-    pub(crate) const ALL: [Kind; 14] = [
+    pub(crate) const ALL: [Kind; 15] = [
         Kind::Kill,
         Kind::Stop,
         Kind::Power,
@@ -60,6 +62,7 @@ impl Kind {
         Kind::Pause,
         Kind::FullDisk,
         Kind::SlowDisk,
+        Kind::HungDisk,
         Kind::Clock,
         Kind::Bucket,
         Kind::Two,
@@ -78,6 +81,7 @@ impl Kind {
             Kind::Pause => "pause",
             Kind::FullDisk => "full-disk",
             Kind::SlowDisk => "slow-disk",
+            Kind::HungDisk => "hung-disk",
             Kind::Clock => "skewed-clock",
             Kind::Bucket => "bucket",
             Kind::Two => "two",
@@ -128,6 +132,9 @@ impl Kind {
                 format!("no room at {one}")
             }
             Kind::SlowDisk => slow_disks(cluster, at_most_two, random)?,
+            Kind::HungDisk => cluster
+                .hang_disk(one)
+                .map(|()| format!("the disk of {one} hangs"))?,
             Kind::Clock => skew_clocks(cluster, &some, random)?,
             Kind::Bucket => format!(
                 "{}{}",

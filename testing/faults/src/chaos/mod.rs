@@ -11,6 +11,7 @@ mod clocks;
 mod cluster;
 mod damage;
 mod faults;
+mod hang;
 mod ledger;
 mod network;
 mod throttle;
@@ -69,6 +70,9 @@ pub struct Options {
     /// Disks that take few writes a second. Needs the control group blkio, version 1.
     #[arg(long, default_value_t = 20)]
     slow_disks: u32,
+    /// Disks that hang. Writes must resume within 30 seconds.
+    #[arg(long, default_value_t = 10)]
+    hung_disks: u32,
     /// Calendar clocks of nodes that jump. Needs libfaketime.
     #[arg(long, default_value_t = 20)]
     skewed_clocks: u32,
@@ -115,6 +119,7 @@ impl Options {
             Kind::Pause => self.pauses,
             Kind::FullDisk => self.full_disks,
             Kind::SlowDisk => self.slow_disks,
+            Kind::HungDisk => self.hung_disks,
             Kind::Clock => self.skewed_clocks,
             Kind::Bucket => self.bucket_outages,
             Kind::Two => self.twos,
@@ -321,6 +326,10 @@ impl Job<'_> {
 
         let mut broken = match kind {
             Kind::Bucket => read_through_outage(cluster, load)?,
+            Kind::HungDisk => {
+                let late = hang::wait_for_failover(load, start_ms)?;
+                late.into_iter().chain(cluster.recover()?).collect()
+            }
             _ => cluster.recover()?,
         };
         broken.extend(wait_for_writes(load)?);
@@ -333,7 +342,7 @@ impl Job<'_> {
         });
         if matches!(
             kind,
-            Kind::Cut | Kind::SlowLink | Kind::Pause | Kind::SlowDisk | Kind::Clock
+            Kind::Cut | Kind::SlowLink | Kind::Pause | Kind::SlowDisk | Kind::HungDisk | Kind::Clock
         ) {
             broken.extend(cluster.false_deaths(&logged, &alive)?);
         }
