@@ -240,6 +240,23 @@ fn missing_first_segments_are_repaired_from_where_the_other_replica_starts() {
 }
 
 #[test]
+fn a_replica_that_has_lost_fewer_first_segments_keeps_the_others() {
+    let controller = Node::start(&SETTINGS);
+    let [mut leader, mut follower] = ["2", "3"].map(|id| controller.another_broker(id, &SETTINGS));
+    fill(&leader, &[2, 3]);
+    wait_until(|| read(&mut follower.connect(), "t").len() == RECORDS);
+    follower.stop();
+    leader.stop();
+    for (node, base) in [(&leader, 0), (&leader, 3), (&follower, 0)] {
+        fs::remove_file(file(node, base, "log")).unwrap();
+    }
+    leader.restart();
+    follower.restart();
+    wait_until(|| count(&leader, |it| &it.repaired) == 1);
+    assert_eq!(fetch(&mut leader.connect(), "t", 3).log_start_offset, 3);
+}
+
+#[test]
 fn the_log_starts_behind_a_first_segment_that_every_replica_has_lost() {
     let controller = Node::start(&SETTINGS);
     let mut nodes = ["2", "3"].map(|id| controller.another_broker(id, &SETTINGS));

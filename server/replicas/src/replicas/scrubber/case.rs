@@ -146,8 +146,8 @@ impl Scrubber {
             // What every other replica has deleted or lost cannot be repaired, but the rest can.
             let firsts = holders
                 .iter()
-                .map(|it| self.copies.first_served(it, partition, end));
-            if let Some(first) = firsts.min().flatten() {
+                .map(|it| self.copies.first_served(it, partition, start..end));
+            if let Some(first) = firsts.min().unwrap_or(Some(end)) {
                 partition.with(|replica, _| replica.skip_missing_start(first));
             }
         }

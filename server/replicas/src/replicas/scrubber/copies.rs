@@ -1,6 +1,7 @@
 //! The other replicas of a partition, read as a consumer reads them: followers answer too (KIP-392), with committed records
 //! only, and nobody takes the request for the progress of a follower.
 
+use std::ops::Range;
 use std::sync::Arc;
 use std::sync::mpsc::sync_channel;
 use std::time::Duration;
@@ -113,23 +114,24 @@ impl Copies {
         }
     }
 
-    /// A replica's log start offset, or `known` if its first records are missing too. `known` is an offset that it should have.
+    /// A replica's log start offset, or the end of a gap that it has too; `None` while that is not known.
     pub(super) fn first_served(
         &self,
         holder: &Holder,
         partition: &HostedPartition,
-        known: Offset,
+        gap: Range<Offset>,
     ) -> Option<Offset> {
-        let start = self
-            .request(holder, partition, known)
-            .ok()
-            .filter(|it| it.code == 0)?
-            .log_start_offset;
-        Some(if self.may_have(holder, partition, start) {
-            start
-        } else {
-            known
-        })
+        let behind = self.request(holder, partition, gap.end).ok()?;
+        let start = match ErrorCode::from_code(behind.code)? {
+            ErrorCode::None => behind.log_start_offset,
+            // Its own gap may be longer.
+            ErrorCode::KafkaStorageError => gap.start,
+            _ => return None,
+        };
+        let has_some = [start, Offset(gap.end.0 - 1)]
+            .into_iter()
+            .any(|it| self.may_have(holder, partition, it));
+        Some(if has_some { start } else { gap.end })
     }
 
     fn request(
