@@ -11,6 +11,7 @@ use harness::load::{Load, Producers};
 use harness::minio::Minio;
 use harness::node::fresh_dir;
 use harness::ports::free_block;
+use harness::program::Printed as _;
 use harness::script::Script;
 
 use crate::tiered;
@@ -18,10 +19,10 @@ use crate::tiered;
 /// What is kept for days by default expires within the warm-up, so that only a leak keeps growing.
 const SETTINGS: &str = "default.replication.factor=3\nmin.insync.replicas=2\ngroup.initial.rebalance.delay.ms=0\n\
     offsets.retention.minutes=5\noffsets.retention.check.interval.ms=30000\n\
-    transactional.id.expiration.ms=300000\ntransaction.remove.expired.transaction.cleanup.interval.ms=30000\n\
+    transactional.id.expiration.ms=300000\n\
     producer.id.expiration.ms=300000\nproducer.id.expiration.check.interval.ms=30000";
 
-/// Each figure, and the factor by which it may grow. The first three are sums over the nodes.
+/// Each figure, and the factor by which it may grow. The first three are the highest of any node.
 const FIGURES: [(&str, f64); 5] = [
     ("anonymous memory in MiB", 1.1),
     ("descriptors", 1.1),
@@ -78,6 +79,7 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         samples.push(sample);
     }
     churn.finish()?;
+    check_tiering_and_compaction(&cluster)?;
     load.finish()?;
     let broken = load.told.judge(&load.held()?);
     broken.iter().take(3).for_each(|broken| println!("{broken}"));
@@ -88,6 +90,21 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         broken.len()
     );
     Ok(is_flat(&samples[options.warm_up..]) && broken.is_empty())
+}
+
+/// Flat figures say nothing about work that did not happen.
+fn check_tiering_and_compaction(cluster: &Cluster) -> Result<()> {
+    tiered::wait_until_offloaded(cluster, "chaos-one")?;
+    for topic in ["table", "tiered-table"] {
+        let first = cluster
+            .command(&format!(
+                "consume {topic} --partition 0 --from-beginning --max-messages 1 -o json"
+            ))
+            .printed()?;
+        let first: serde_json::Value = serde_json::from_str(&first)?;
+        ensure!(first["offset"].as_i64() > Some(0), "{topic} was not compacted");
+    }
+    Ok(())
 }
 
 fn progress(churn: &mut Script) -> Result<[f64; 3]> {
@@ -102,7 +119,7 @@ fn progress(churn: &mut Script) -> Result<[f64; 3]> {
 
 /// Anonymous memory, descriptors and threads. Fails if a node has exited.
 fn usage(cluster: &Cluster) -> Result<[f64; 3]> {
-    let [mut memory, mut descriptors, mut threads] = [0.0; 3];
+    let [mut memory, mut descriptors, mut threads] = [0.0_f64; 3];
     for pid in cluster.pids()? {
         let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
         let field = |name: &str| {
@@ -111,9 +128,9 @@ fn usage(cluster: &Cluster) -> Result<[f64; 3]> {
                 .and_then(|it| it.parse::<f64>().ok())
                 .with_context(|| format!("process {pid} has exited"))
         };
-        memory += field("RssAnon:")? / 1024.0;
-        threads += field("Threads:")?;
-        descriptors += fs::read_dir(format!("/proc/{pid}/fd"))?.count() as f64;
+        memory = memory.max(field("RssAnon:")? / 1024.0);
+        threads = threads.max(field("Threads:")?);
+        descriptors = descriptors.max(fs::read_dir(format!("/proc/{pid}/fd"))?.count() as f64);
     }
     Ok([memory, descriptors, threads])
 }

@@ -1,8 +1,8 @@
 //! What bends first when one node has ever more partitions, topics, connections, groups, ACLs or schemas.
 //!
 //! Each kind is doubled on a node of its own, until a step takes too long or the node refuses it. At each size the costs of
-//! an item are taken, and small requests are timed that concern none of the items. A refusal is told, and is no fault: with
-//! a low `ulimit -Hn` partitions and connections end early. A figure that has grown by `--factor` is one.
+//! an item are taken, and small requests are timed that concern none of the items. A kind fails if it ends before ten
+//! times the first size, or if a figure has grown by `--factor`.
 
 mod asking;
 mod registry;
@@ -114,8 +114,11 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         println!("{name}, with {}", kind.settings().join(" "));
         let home = fresh_dir(&work.join("growth").join(&name))?;
         let registry = (kind == Kind::Schemas).then(Registry::on_free_port).transpose()?;
-        let listener = registry.map(Registry::listener).unwrap_or_default();
-        let settings = [kind.settings(), &[&listener]].concat();
+        let own = match kind {
+            Kind::Connections => format!("max.connections={}", options.up_to + BATCH),
+            _ => registry.map(Registry::listener).unwrap_or_default(),
+        };
+        let settings = [kind.settings(), &[&own]].concat();
         let mut node = Node::new(binary, &home, &home.join("data"), &settings)?.serving()?;
         let (is_straight, told) = double(&mut node, kind, registry, options)
             .unwrap_or_else(|error| (false, format!("FAILED: {error:#}")));
@@ -179,7 +182,11 @@ fn double(
         true => "no figure bends".to_owned(),
         false => format!("BENDS: {}", bent.join(", ")),
     };
-    Ok((bent.is_empty(), format!("from {FIRST} to {size} {found}{end}")))
+    let is_large_enough = end.is_empty() || size >= 10 * FIRST;
+    Ok((
+        bent.is_empty() && is_large_enough,
+        format!("from {FIRST} to {size} {found}{end}"),
+    ))
 }
 
 fn pid(node: &Node) -> Result<u32> {

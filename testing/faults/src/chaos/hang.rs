@@ -13,7 +13,8 @@ use harness::time::now_ms;
 /// The promise of `docs/clients/guarantees.md`.
 const RESUME_MAX_MS: u64 = 30_000;
 
-/// A file system that is frozen until this is dropped. No process that writes to it can end before that.
+/// A file system that is frozen until this is dropped. No process that writes to it can end before that, so after a
+/// campaign that was killed, run `fsfreeze --unfreeze` on its mounts.
 pub(super) struct Frozen(PathBuf);
 
 impl Frozen {
