@@ -1,7 +1,7 @@
 image:
   # Where you have pushed the image. The minimal one does not work, because the chart's scripts need a shell.
   repository: gracchus
-  # The default is the chart's version. A digest may follow, as in 0.1.0@sha256:...
+  # The default is the chart's version. A digest may follow, as in 1.0.0@sha256:...
   tag: ""
   pullPolicy: IfNotPresent
 imagePullSecrets: []
