@@ -197,7 +197,8 @@ impl Protocol for Heartbeats {
             true => WhenMissing::Create,
             false => WhenMissing::Fail,
         };
-        if let Err(error) = self.reader.client.refresh_topics(&wanted.topics, missing).await {
+        let names = Vec::from_iter(wanted.topics.iter().map(|name| Arc::from(name.as_str())));
+        if let Err(error) = self.reader.client.look_for_leaders(&names, missing).await {
             tracing::debug!(%error, "cannot refresh partition leaders");
             return false;
         }

@@ -29,6 +29,9 @@ use session::{Errand, Outcome, Session, Verdicts};
 /// A partition as share groups name it: the id of its topic, and its index.
 type Key = (Uuid, i32);
 
+/// A broker whose response is this late may have lost its partitions.
+const RESPONSE_GRACE: Duration = Duration::from_secs(1);
+
 /// A record that this share consumer has acquired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ShareRecord {
@@ -82,6 +85,8 @@ pub struct ShareConsumer {
     stale_sessions: BTreeSet<i32>,
     under_way: JoinSet<(Session, Outcome)>,
     rotation: Rotation,
+    /// When the last request was sent, or found to be overdue.
+    waiting_since: Instant,
     /// What has come and was not given out yet, with the broker that it is from.
     ready: Vec<(i32, ShareRecord)>,
     /// What was given out and is not done with, with its broker.
@@ -119,6 +124,7 @@ impl ShareConsumer {
             stale_sessions: BTreeSet::new(),
             under_way: JoinSet::new(),
             rotation: Rotation::default(),
+            waiting_since: Instant::now(),
             ready: Vec::new(),
             held: BTreeMap::new(),
             unjudged: BTreeSet::new(),
@@ -173,9 +179,14 @@ impl ShareConsumer {
             }
             self.fetch()?;
             let membership = self.membership.as_mut().ok_or_else(not_subscribed)?;
+            let overdue = self.waiting_since + self.reader.config.fetch_max_wait + RESPONSE_GRACE;
             tokio::select! {
                 Some(ended) = self.under_way.join_next() => self.take(ended)?,
                 () = membership.changed() => {}
+                () = sleep_until(overdue), if !self.under_way.is_empty() => {
+                    self.waiting_since = Instant::now();
+                    membership.look_again();
+                }
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => return Ok(Vec::new()),
             }
         }
@@ -355,6 +366,7 @@ impl ShareConsumer {
         if !verdicts.is_empty() {
             self.carrying.insert(broker);
         }
+        self.waiting_since = Instant::now();
         self.under_way.spawn(session.run(errand, verdicts));
         true
     }

@@ -48,6 +48,9 @@ use wire::messages::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
 };
 use wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
+use wire::messages::share_group_heartbeat::{
+    Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicPartitions,
+};
 use wire::messages::sync_group::{SyncGroupRequest, SyncGroupResponse};
 use wire::messages::unregister_broker::{UnregisterBrokerRequest, UnregisterBrokerResponse};
 use wire::records::{Batch, DecompressionLimit};
@@ -259,6 +262,8 @@ fn answer(
             error_code,
             ..LeaveGroupResponse::default()
         }),
+        ApiKey::ShareGroupHeartbeat => reply!(ShareGroupHeartbeatRequest, |_, _, _| share_assignment()),
+        ApiKey::ShareFetch => return None,
         ApiKey::OffsetCommit => reply!(OffsetCommitRequest, offset_commit),
         ApiKey::OffsetFetch => reply!(OffsetFetchRequest, offset_fetch),
         ApiKey::ListGroups => reply!(ListGroupsRequest, |_, _, _| ListGroupsResponse::default()),
@@ -279,6 +284,19 @@ fn answer(
         }),
         other => panic!("{} is not served here", other.name()),
     })
+}
+
+fn share_assignment() -> ShareGroupHeartbeatResponse {
+    let topic_partitions = vec![TopicPartitions {
+        topic_id: TOPIC_ID,
+        partitions: vec![0],
+    }];
+    ShareGroupHeartbeatResponse {
+        member_epoch: 1,
+        heartbeat_interval_ms: 5000,
+        assignment: Some(Assignment { topic_partitions }),
+        ..ShareGroupHeartbeatResponse::default()
+    }
 }
 
 fn describe_transactions(

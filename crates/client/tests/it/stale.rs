@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use gracchus_client::{Client, CommittedOffset, Consumer, ErrorCode, Offsets};
+use gracchus_client::{
+    Client, CommittedOffset, Consumer, ErrorCode, Offsets, ShareConsumer, ShareConsumerConfig,
+};
 use test_cluster::TestCluster;
 use wire::ApiKey;
 use wire::messages::fetch::PartitionData;
@@ -73,6 +75,21 @@ async fn an_epoch_that_no_broker_knows_delays_a_reset_only_for_a_while() {
     tokio::time::advance(Duration::from_secs(60)).await;
     tokio::time::resume();
     poll_until(&mut consumer, |it| it.position(&t(0)) == Some(0)).await;
+}
+
+#[tokio::test]
+async fn a_share_consumer_leaves_a_silent_broker_that_still_claims_to_lead() {
+    let old = FakeBroker::start(1).await;
+    let client = old.client_with(|it| it.request_timeout = Duration::from_secs(3600));
+    let mut consumer = ShareConsumer::new(client, ShareConsumerConfig::default().group_id("g")).unwrap();
+    consumer.subscribe(&["t".to_owned()]);
+    let mut fetches_from = async |broker: &FakeBroker| {
+        assert_eq!(consumer.poll(MOMENT).await.unwrap(), []);
+        broker.state().seen.contains_key(&ApiKey::ShareFetch)
+    };
+    until(async || fetches_from(&old).await).await;
+    let new = successor_of(&old).await;
+    until(async || fetches_from(&new).await).await;
 }
 
 fn at(offset: i64) -> Offsets {
