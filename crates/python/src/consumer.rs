@@ -7,7 +7,7 @@ use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 use client::{
-    ClientError, CommittedOffset, ConsumerEvent, ConsumerRecord, ErrorCode, OffsetReset, Offsets,
+    ClientError, CommittedOffset, ConsumerEvent, ConsumerRecord, ErrorCode, OffsetReset, Offsets, TopicIds,
     TopicPartition,
 };
 use parking_lot::Mutex;
@@ -22,6 +22,8 @@ use crate::message::Message;
 type Place = (String, i32);
 /// A place with offset, leader epoch and metadata.
 pub(crate) type Offset = (Place, (i64, i32, String));
+/// A place with its position, the leader epoch of that, and its lag.
+type Position = (Place, (i64, i32), Option<i64>);
 /// Group, generation, member and instance.
 pub(crate) type Member = (String, i32, String, Option<String>);
 
@@ -58,6 +60,10 @@ struct Ready {
     records: VecDeque<ConsumerRecord>,
     /// The next offset and the leader epoch behind what was given out since Python last asked.
     given: HashMap<TopicPartition, (i64, i32)>,
+    /// The topic that each partition was last read from.
+    topic_ids: TopicIds,
+    /// The partitions whose offsets in Python belong to a deleted topic, until Python has dropped them.
+    recreated: Vec<TopicPartition>,
     /// From then on nothing is given out before the group has had its turn.
     due: Instant,
 }
@@ -68,6 +74,30 @@ impl Ready {
         let next = (record.offset.saturating_add(1), record.leader_epoch);
         self.given.insert(record.partition.clone(), next);
         Some(record)
+    }
+
+    fn note_topic_ids(&mut self, consumer: &client::Consumer) {
+        // Any offset but the position stands for what was delivered.
+        let delivered = CommittedOffset {
+            offset: -1,
+            leader_epoch: -1,
+            metadata: String::new(),
+        };
+        let offsets = consumer
+            .assignment()
+            .into_iter()
+            .map(|it| (it, delivered.clone()));
+        let mut ids = consumer.topic_ids(&offsets.collect());
+        for (partition, id) in &mut ids {
+            let before = self.topic_ids.get(partition).copied().unwrap_or_default();
+            if id.is_zero() {
+                *id = before;
+            } else if !before.is_zero() && before != *id {
+                self.given.remove(partition);
+                self.recreated.push(partition.clone());
+            }
+        }
+        self.topic_ids = ids;
     }
 
     fn discard(&mut self, partitions: &[TopicPartition]) {
@@ -128,6 +158,7 @@ impl Consumer {
         };
         let mut ready = self.ready.lock();
         ready.due = Instant::now() + SLICE;
+        ready.note_topic_ids(&consumer);
         let (kind, partitions) = match event {
             ConsumerEvent::Records(records) => {
                 ready.records.extend(records);
@@ -163,6 +194,8 @@ impl Consumer {
             ready: Mutex::new(Ready {
                 records: VecDeque::new(),
                 given: HashMap::new(),
+                topic_ids: TopicIds::new(),
+                recreated: Vec::new(),
                 due: Instant::now(),
             }),
             cluster,
@@ -206,6 +239,11 @@ impl Consumer {
         }
     }
 
+    fn recreated(&self) -> Vec<Place> {
+        let recreated = std::mem::take(&mut self.ready.lock().recreated);
+        recreated.iter().map(place_of).collect()
+    }
+
     fn given(&self) -> Vec<(Place, (i64, i32))> {
         let given = &mut self.ready.lock().given;
         given
@@ -215,13 +253,18 @@ impl Consumer {
     }
 
     /// Position and lag of the partitions that have one; of none while records wait here.
-    fn positions(&self, py: Python<'_>) -> PyResult<Vec<(Place, i64, Option<i64>)>> {
+    fn positions(&self, py: Python<'_>) -> PyResult<Vec<Position>> {
         self.with(py, |consumer| {
             if !self.ready.lock().records.is_empty() {
                 return Vec::new();
             }
-            let known =
-                |it: TopicPartition| Some((place_of(&it), consumer.position(&it)?, consumer.lag(&it)));
+            let known = |it: TopicPartition| {
+                let position = (
+                    consumer.position(&it)?,
+                    consumer.position_epoch(&it).unwrap_or(-1),
+                );
+                Some((place_of(&it), position, consumer.lag(&it)))
+            };
             consumer.assignment().into_iter().filter_map(known).collect()
         })
     }
@@ -306,7 +349,10 @@ impl Consumer {
 
     fn commit(&self, py: Python<'_>, offsets: Vec<Offset>) -> PyResult<Commit> {
         let begun = self.with(py, |consumer| {
-            consumer.commit_offsets_in_background(offsets_of(offsets))
+            let mut offsets = offsets_of(offsets);
+            // Another thread may have polled since Python collected them.
+            offsets.retain(|it, _| !self.ready.lock().recreated.contains(it));
+            consumer.commit_offsets_in_background(offsets)
         })?;
         let (pending, (ends, outcome)) = (begun.map_err(raised)?, watch::channel(None));
         self.cluster

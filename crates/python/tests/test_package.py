@@ -90,6 +90,29 @@ class Package(unittest.TestCase):
         for _ in range(2):
             self.assertFails(KafkaError.UNKNOWN_TOPIC_ID, lambda: consumer.commit(asynchronous=False))
 
+    def test_a_stored_offset_is_dropped_once_the_successor_of_its_topic_is_read(self):
+        topic, consumer = self.topic(records=3), self.consumer(enable_auto_commit=False, enable_auto_offset_store=False)
+        consumer.assign([TopicPartition(topic, 0)])
+        consumer.store_offsets(consumer.consume(3, PATIENCE)[2])
+        AdminClient(CLUSTER).delete_topics([topic])[topic].result(PATIENCE)
+        self.topic(records=5)
+        while (first := consumer.poll(PATIENCE)).error():
+            pass
+        self.assertFails(KafkaError._NO_OFFSET, lambda: consumer.commit(asynchronous=False))
+        consumer.store_offsets(first)
+        self.assertEqual(consumer.commit(asynchronous=False)[0].offset, 1)
+
+    def test_a_position_behind_a_marker_has_the_leader_epoch_of_the_marker(self):
+        topic, consumer = self.topic(records=1), self.consumer(enable_auto_commit=False)
+        consumer.assign([TopicPartition(topic, 0)])
+        consumer.poll(PATIENCE)
+        self.assertEqual(consumer._opened.positions(), [((topic, 0), (1, 0), 0)])
+        native = consumer._opened = unittest.mock.Mock(wraps=consumer._opened)
+        native.positions.return_value = [((topic, 0), (2, 7), 0)]
+        consumer.poll(0)
+        position, = consumer.position([TopicPartition(topic, 0)])
+        self.assertEqual((position.offset, position.leader_epoch), (2, 7))
+
     def test_a_seek_keeps_the_leader_epoch_of_its_offset(self):
         topic, consumer = self.topic(records=3), self.consumer(enable_auto_commit=False)
         consumer.commit(offsets=[TopicPartition(topic, 0, 2, None, 0)], asynchronous=False)

@@ -134,6 +134,9 @@ class Consumer(Client):
         return len(messages) == count
 
     def _note_given(self) -> None:
+        for at in self._consumer.recreated():
+            self._positions.pop(at, None)
+            self._stored.pop(at, None)
         for at, position in self._consumer.given():
             self._move(at, position)
 
@@ -147,9 +150,9 @@ class Consumer(Client):
         with self._lock:
             positions = consumer.positions()
             self._note_given()
-            for at, position, lag in positions:
+            for at, (position, epoch), lag in positions:
                 if at in self._positions and self._positions[at][0] < position:
-                    self._move(at, (position, self._positions[at][1]))
+                    self._move(at, (position, epoch))
                 if lag == 0 and self._own["enable.partition.eof"] and self._told_ends.get(at) != position:
                     self._told_ends[at] = position
                     error = KafkaError(KafkaError._PARTITION_EOF, f"reached the end of the partition at offset {position}")
@@ -339,6 +342,7 @@ class Consumer(Client):
             raise ValueError("expected either message or offsets")
         marks = _marks(message, offsets)
         with self._lock:
+            self._note_given()
             own = {at: it for at, it in marks.items() if at in self._assigned}
             if self._consumer and marks and not own:
                 raise failure(KafkaError._STATE, "the partition is not assigned to this consumer")
