@@ -466,6 +466,28 @@ fn consumers_and_share_groups_get_no_aborted_record_from_the_bucket() {
 }
 
 #[test]
+fn dead_letters_are_written_as_far_as_the_bucket_can_be_read() {
+    let bucket = tempfile::tempdir().unwrap();
+    let (node, shell) = dev(bucket.path(), &[]);
+    shell.run(&format!("topic create t -p 1 {TIERED}")).ok();
+    shell.produce("t", 0..400);
+    shell.offloaded("t", 300);
+    let settings = "share.auto.offset.reset=earliest errors.deadletterqueue.topic.name=dlq.t \
+                    errors.deadletterqueue.copy.record.enable=true";
+    shell.run(&format!("config set -g s {settings}")).ok();
+    shell.run("consume t -g s --share --reject -n 300").ok();
+    let (_, data) = node.stop();
+    fs::remove_file(&pieces(bucket.path())[1]).unwrap();
+
+    let (_node, shell) = dev_in(data, bucket.path(), &[]);
+    shell
+        .run("topic create dlq.t -p 1 -c errors.deadletterqueue.group.enable=true")
+        .ok();
+    shell.run("consume t -g s --share -n 1").ok();
+    until(|| shell.consume("dlq.t").starts_with(&numbers(0..10)));
+}
+
+#[test]
 fn a_compacted_topic_is_compacted_in_the_bucket_and_mirrored_whole_after_an_outage() {
     let dir = tempfile::tempdir().unwrap();
     let (bucket, away) = (dir.path().join("bucket"), dir.path().join("away"));

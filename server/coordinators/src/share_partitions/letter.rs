@@ -47,11 +47,19 @@ impl Letters {
             end: 0,
             records: None,
         };
+        let mut is_readable = true;
         for letter in due {
             let mut offset = letter.offsets.start;
-            while offset < letter.offsets.end && batch.size() < BATCH_BYTES {
+            while is_readable && offset < letter.offsets.end && batch.size() < BATCH_BYTES {
                 let original = match copying {
-                    Copying::KeyAndValue => originals.at(offset)?,
+                    Copying::KeyAndValue => match originals.at(offset) {
+                        // Records in the bucket may never all be cached at once.
+                        Err(_) if batch.record_count() > 0 => {
+                            is_readable = false;
+                            break;
+                        }
+                        original => original?,
+                    },
                     Copying::Nothing => None,
                 };
                 without_record += usize::from(copying == Copying::KeyAndValue && original.is_none());

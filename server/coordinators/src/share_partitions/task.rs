@@ -119,7 +119,8 @@ async fn find(share: &LedShare, query: OffsetQuery) -> Result<i64, Refusal> {
         Ok(Err(OffsetsRefused::Leader(_))) | Err(_) => Err(Refusal::NOT_LEADER),
         Ok(Err(OffsetsRefused::InTier(lookup))) => {
             let found = timeout(REMOTE_TIMEOUT, share.log.clone().find_in_tier(*lookup)).await;
-            let found = found.unwrap_or(Err(ErrorCode::RequestTimedOut));
+            // This code is retried here. Java's share consumer throws on REQUEST_TIMED_OUT.
+            let found = found.unwrap_or(Err(ErrorCode::OffsetNotAvailable));
             found
                 .map(|it| it.offset.0)
                 .map_err(|code| Refusal::new(code, "cannot find the start offset in remote storage"))
