@@ -185,8 +185,8 @@ impl Context<'_> {
     }
 
     fn check_retention(&self, setting: Setting<'_>) -> Result<(), String> {
-        let is_compacted =
-            setting("cleanup.policy").is_some_and(|it| it.contains("compact") && !it.contains("delete"));
+        let policy = setting("cleanup.policy").or_else(|| self.of_all_brokers("log.cleanup.policy"));
+        let is_compacted = policy.is_some_and(|it| it.contains("compact") && !it.contains("delete"));
         if is_compacted && is_on(setting, "remote.log.copy.disable") {
             return Err("A tiered topic is compacted in the bucket, so cleanup.policy=compact requires remote.log.copy.disable=false.".to_owned());
         }

@@ -118,6 +118,21 @@ fn wrong_combinations_are_refused_with_their_cause() {
 }
 
 #[test]
+fn uploads_cannot_be_disabled_where_compaction_is_inherited() {
+    let mut cluster = cluster();
+    assert_eq!(
+        alter(
+            &mut cluster,
+            (ConfigKind::BROKER, ""),
+            "log.cleanup.policy=compact"
+        ),
+        ""
+    );
+    let error = create(&mut cluster, "t", &format!("{ON} remote.log.copy.disable=true"));
+    assert!(error.contains("compacted in the bucket"), "{error}");
+}
+
+#[test]
 fn a_purge_stays_in_the_metadata_until_a_broker_completes_it() {
     let (mut cluster, topic) = (cluster(), (ConfigKind::TOPIC, "t"));
     create(&mut cluster, "t", ON);

@@ -150,8 +150,8 @@ pub struct Task {
     compact_ms: i64,
     sweep_ms: i64,
     failures: u32,
-    /// Whether a deletion or a sweep was the last step to fail. After a timeout it is due again at once.
-    uploads_first: bool,
+    /// Whether deletions, and sweeps, wait for uploads that succeed. After a timeout they are due again at once.
+    uploads_first: [bool; 2],
     /// The last failure of the steps that uploads depend on, and of each of the others.
     errors: [Option<TierError>; 4],
 }
@@ -181,7 +181,7 @@ impl Task {
             compact_ms: 0,
             sweep_ms: i64::MAX,
             failures: 0,
-            uploads_first: false,
+            uploads_first: [false; 2],
             errors: Default::default(),
         }
     }
@@ -288,10 +288,13 @@ impl Task {
     fn finish(&mut self, step: &Step, error: Option<&TierError>, now_ms: i64, due_ms: i64) {
         let later_ms = now_ms.saturating_add(self.limits.interval_ms);
         let backoff_ms = now_ms.saturating_add((BACKOFF_MIN_MS << self.failures.min(16)).min(BACKOFF_MAX_MS));
-        self.uploads_first = match step {
-            Step::DeleteGarbage | Step::Sweep => error.is_some(),
-            _ => self.uploads_first && error.is_none(),
-        };
+        let [before_deletion, before_sweep] = &mut self.uploads_first;
+        match step {
+            Step::DeleteGarbage => *before_deletion = error.is_some(),
+            Step::Sweep => *before_sweep = error.is_some(),
+            _ if error.is_some() => self.uploads_first = [false; 2],
+            _ => {}
+        }
         let [essential, garbage, compaction, sweep] = &mut self.errors;
         let (slot, next_ms, failed_ms) = match step {
             Step::DeleteGarbage => (garbage, &mut self.garbage_ms, later_ms),

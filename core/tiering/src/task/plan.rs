@@ -50,12 +50,11 @@ impl Task {
             return Some(once_synced(start, Step::Trim(start)));
         }
         let upload = self.next_upload(leader, now_ms);
-        let may_clean_up = !self.uploads_first || upload.is_none();
-        if may_clean_up && now_ms >= self.garbage_ms && manifest.garbage.iter().any(|it| it.due_ms <= now_ms)
-        {
+        let [may_delete, may_sweep] = self.uploads_first.map(|waits| !waits || upload.is_none());
+        if may_delete && now_ms >= self.garbage_ms && manifest.garbage.iter().any(|it| it.due_ms <= now_ms) {
             return Some(Step::DeleteGarbage);
         }
-        if may_clean_up && now_ms >= self.sweep_ms {
+        if may_sweep && now_ms >= self.sweep_ms {
             return Some(Step::Sweep);
         }
         match upload {

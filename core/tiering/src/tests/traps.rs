@@ -523,6 +523,27 @@ fn an_upload_waits_for_the_copy_lag_in_time_or_in_bytes() {
 }
 
 #[test]
+fn a_failed_sweep_does_not_hold_back_deletions_during_an_upload_backlog() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 4));
+    leader.settle(&bucket);
+    leader.add(40);
+    bucket.set(Some(("LIST", Fault::Fails)));
+    leader.now_ms += 2 * LIMITS.sweep_interval_ms;
+    assert!(leader.step(&bucket).unwrap().is_err());
+    leader
+        .replica
+        .delete_records(Some(Offset(4)), &mut Vec::new())
+        .unwrap();
+    let before = bucket.count("DELETE");
+    for _ in 0..10 {
+        leader.add(4);
+        leader.step(&bucket);
+        leader.now_ms += DELETE_DELAY_MS;
+    }
+    assert!(bucket.count("DELETE") > before);
+}
+
+#[test]
 fn a_sweep_that_keeps_timing_out_does_not_starve_uploads() {
     let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 4));
     (0..2).for_each(|_| drop(leader.step(&bucket)));
