@@ -1,4 +1,4 @@
-//! `systems [NAME..] [--secured]`: whole systems such as Flink and Kafka Connect, each on a fresh cluster.
+//! `systems [NAME..] [--one-node] [--tls | --secured]`: whole systems such as Flink and Kafka Connect, each on a fresh cluster.
 
 use crate::ledger::Ledger;
 use crate::run::root;
@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 const SECURED: &str = "--secured";
+const FLAGS: [&str; 3] = ["--one-node", "--tls", SECURED];
 /// The jobs that can run over TLS, SCRAM and ACLs.
 const SECURED_JOBS: [&str; 2] = ["connect-debezium", "flink"];
 
@@ -34,12 +35,16 @@ fn directory() -> PathBuf {
 
 /// The command line of each run.
 fn select(arguments: &[String]) -> Result<Vec<Vec<String>>> {
-    let (flags, mut names): (Vec<_>, Vec<_>) = arguments.iter().cloned().partition(|it| it == SECURED);
+    let (flags, mut names): (Vec<_>, Vec<_>) = arguments
+        .iter()
+        .cloned()
+        .partition(|it| FLAGS.contains(&it.as_str()));
+    let is_secured = flags.iter().any(|it| it == SECURED);
     let mut jobs = Vec::new();
     for entry in fs::read_dir(directory())? {
         let entry = entry?;
         let name = entry.file_name().to_string_lossy().into_owned();
-        if entry.path().is_file() && (flags.is_empty() || SECURED_JOBS.contains(&&*name)) {
+        if entry.path().is_file() && (!is_secured || SECURED_JOBS.contains(&&*name)) {
             jobs.push(name);
         }
     }
@@ -50,7 +55,7 @@ fn select(arguments: &[String]) -> Result<Vec<Vec<String>>> {
     if names.is_empty() {
         names = jobs;
     }
-    let words = |name| [name].into_iter().chain(flags.first().cloned()).collect();
+    let words = |name| [name].into_iter().chain(flags.clone()).collect();
     Ok(names.into_iter().map(words).collect())
 }
 
@@ -62,6 +67,8 @@ mod tests {
     fn only_jobs_that_can_be_secured_run_secured() {
         let runs = |words: &[&str]| select(&words.iter().map(|&it| it.to_owned()).collect::<Vec<_>>());
         assert_eq!(runs(&["spark"]).unwrap(), [["spark"]]);
+        let on_one_node = ["spark", "--one-node", "--tls"];
+        assert_eq!(runs(&on_one_node).unwrap(), [on_one_node]);
         assert_eq!(runs(&[SECURED]).unwrap(), SECURED_JOBS.map(|it| [it, SECURED]));
         let error = runs(&["spark", SECURED]).unwrap_err().to_string();
         assert_eq!(error, "spark is not one of connect-debezium, flink");

@@ -1,4 +1,4 @@
-"""The clusters of a job: three nodes of Gracchus, and one of Apache Kafka where a job needs another end."""
+"""The clusters of a job: one or three nodes of Gracchus, and one of Apache Kafka where a job needs another end."""
 from __future__ import annotations
 
 import os
@@ -23,6 +23,25 @@ CLIENTS, CONTROLLER, BROKERS, METRICS, REGISTRY = 0, 10, 20, 30, 40
 
 def properties(settings: dict[str, object]) -> str:
     return "".join(f"{key}={value}\n" for key, value in settings.items())
+
+
+class Certificates:
+    """A CA, and a certificate for 127.0.0.1. The trust store is JKS, because Java clients before 2.7 cannot read PEM."""
+
+    def __init__(self, directory: str) -> None:
+        self.directory, self.password = directory, secrets.token_hex(16)
+        self.authority, self.keystore, self.truststore = (f"{directory}/{name}" for name in ("ca.pem", "node.pem", "trust.jks"))
+
+    def create(self) -> None:
+        os.makedirs(self.directory)
+        request = "openssl req -x509 -newkey rsa:2048 -nodes -days 2"
+        for command in (
+            f"{request} -subj /CN=ca -addext keyUsage=keyCertSign -keyout ca.key -out ca.pem",
+            f"{request} -subj /CN=node -addext subjectAltName=IP:127.0.0.1,DNS:localhost -addext basicConstraints=CA:FALSE "
+            "-CA ca.pem -CAkey ca.key -keyout node.pem -out node.pem",
+            f"keytool -importcert -noprompt -file ca.pem -keystore trust.jks -storetype JKS -storepass {self.password}",
+        ):
+            subprocess.run(command.split(), cwd=self.directory, check=True, capture_output=True)
 
 
 class Cluster:
@@ -76,10 +95,11 @@ class Kafka(Cluster):
 
 
 class Gracchus(Cluster):
-    """If secured, it has the super user `admin`, and USER, who starts without any ACL."""
+    """If secured, it has the super user `admin`, and USER, who starts without any ACL. With `tls`, clients need no login."""
 
-    def __init__(self, directory: str, first_port: int, secured: bool) -> None:
-        super().__init__(directory, first_port, 3)
+    def __init__(self, directory: str, first_port: int, size: int, secured: bool, tls: bool) -> None:
+        super().__init__(directory, first_port, size)
+        self.tls = Certificates(f"{directory}-tls") if tls else None
         self.secured, self.secrets, self.password = secured, f"{directory}/secrets", secrets.token_hex(16)
         self.metrics = [self.address(METRICS, n) for n in self.ids]
         self.registries = [f"http://{self.address(REGISTRY, n)}" for n in self.ids]
@@ -87,9 +107,18 @@ class Gracchus(Cluster):
 
     def settings(self, node: int) -> dict[str, object]:
         web = {"http.listener": self.metrics[node - 1], "schema.registry.listener": self.registries[node - 1]}
-        return {**super().settings(node), **({} if self.secured else web)}
+        settings = {**super().settings(node), **({} if self.secured else web)}
+        if self.tls:
+            for key in ("listeners", "advertised.listeners"):
+                settings[key] = str(settings[key]).replace("PLAINTEXT://", "SSL://")
+            settings |= {"listener.security.protocol.map": "SSL:SSL,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
+                         "ssl.keystore.type": "PEM", "ssl.keystore.location": self.tls.keystore}
+        return settings
 
     def start(self) -> None:
+        if self.tls:
+            self.tls.create()
+            pathlib.Path(self.tls.directory, "admin.properties").write_text(properties({**self.java_login()}))
         secure = f"--secure --secrets {shlex.quote(self.secrets)}" if self.secured else ""
         self.launch({"node": '"$GRACCHUS" server "$CONFIG"', "format": f'"$GRACCHUS" storage format -t $CLUSTER_ID -c "$CONFIG" {secure}'})
         self.wait_until_healthy()
@@ -98,7 +127,8 @@ class Gracchus(Cluster):
 
     def run(self, *words: str, stdin: str = "") -> str:
         """Runs a `gracchus` command as the super user."""
-        login = ["--command-config", f"{self.secrets}/admin.properties"] if self.secured else []
+        directory = self.tls.directory if self.tls else self.secrets
+        login = ["--command-config", f"{directory}/admin.properties"] if self.secured or self.tls else []
         done = subprocess.run([os.environ["GRACCHUS"], *words, "-b", self.bootstrap, *login], input=stdin, capture_output=True, text=True)
         if done.returncode:
             raise RuntimeError(f"gracchus {' '.join(words)}: {done.stdout}{done.stderr}")
@@ -111,16 +141,21 @@ class Gracchus(Cluster):
 
     def java_login(self) -> dict[str, str]:
         """The settings of the system under test, which logs in as USER."""
+        if self.tls:
+            return {"security.protocol": "SSL", "ssl.truststore.location": self.tls.truststore, "ssl.truststore.password": self.tls.password}
         if not self.secured:
             return {}
         return {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512",
                 "ssl.truststore.type": "PEM", "ssl.truststore.location": f"{self.secrets}/authority.pem",
                 "sasl.jaas.config": f'org.apache.kafka.common.security.scram.ScramLoginModule required username="{USER}" password="{self.password}";'}
 
+    def librdkafka_tls(self) -> dict[str, str]:
+        return {"security.protocol": "SSL", "ssl.ca.location": self.tls.authority} if self.tls else {}
+
     def admin_login(self) -> dict[str, str]:
         """The settings of librdkafka, which writes a job's input and checks its output as the super user."""
         if not self.secured:
-            return {}
+            return self.librdkafka_tls()
         password = pathlib.Path(self.secrets, "admin.properties").read_text().split('password="')[1].split('"')[0]
         return {"security.protocol": "SASL_SSL", "sasl.mechanism": "SCRAM-SHA-512",
                 "ssl.ca.location": f"{self.secrets}/authority.pem", "sasl.username": "admin", "sasl.password": password}
@@ -140,7 +175,7 @@ class Gracchus(Cluster):
         end, report = time.time() + 120, "a node has exited"
         while time.time() < end and all(nodes.pid(self.directory, n) for n in self.ids):
             try:
-                if "3 brokers" in (report := self.run("cluster", "health")):
+                if f"{len(self.ids)} broker" in (report := self.run("cluster", "health")):
                     return
             except RuntimeError as error:
                 report = str(error)

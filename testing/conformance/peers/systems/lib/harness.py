@@ -22,7 +22,7 @@ from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
 
-from .cluster import USER, Gracchus, Kafka
+from .cluster import USER, Gracchus, Kafka, properties
 
 if TYPE_CHECKING:
     from confluent_kafka import Message
@@ -36,7 +36,7 @@ VENV, WORK = os.path.join(HOME, "venv"), os.path.join(tempfile.gettempdir(), RUN
 JAVA = ["java", "-Xmx768m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Djava.net.preferIPv4Stack=true"]
 FIRST_PORT = int(os.environ.get("FIRST_PORT", 21500))
 PORTS = iter(range(FIRST_PORT + 100, FIRST_PORT + 200))
-CLUSTER = Gracchus(f"{WORK}/gracchus", FIRST_PORT, secured="--secured" in sys.argv)
+CLUSTER = Gracchus(f"{WORK}/gracchus", FIRST_PORT, 1 if "--one-node" in sys.argv else 3, secured="--secured" in sys.argv, tls="--tls" in sys.argv)
 KAFKA = Kafka(f"{WORK}/kafka", FIRST_PORT + 50, 1)  # A job that needs it starts it.
 BOOTSTRAP, REGISTRY = CLUSTER.bootstrap, CLUSTER.registries[0]
 CHILDREN: list[Process] = []
@@ -156,8 +156,10 @@ def port() -> int:
 
 
 def spawn(name: str, argv: list[Any], env: dict[str, str] | None = None, **kw: Any) -> Process:
+    """The process finds its TLS settings in $LIBRDKAFKA_TLS, as JSON, and for Java in the file login.properties."""
+    tls = {"LIBRDKAFKA_TLS": json.dumps(CLUSTER.librdkafka_tls())}
     p = Process([str(a) for a in argv], stdin=subprocess.DEVNULL, stdout=open(f"{WORK}/{name}.log", "a"), stderr=subprocess.STDOUT,
-                env={**os.environ, **(env or {})}, cwd=WORK, start_new_session=True, **kw)
+                env={**os.environ, **tls, **(env or {})}, cwd=WORK, start_new_session=True, **kw)
     p.name = name
     CHILDREN.append(p)
     return p
@@ -184,7 +186,7 @@ def http(url: str, body: object = None, method: str | None = None) -> Any:
 
 
 def client(bootstrap: str = BOOTSTRAP, **more: object) -> dict[str, Any]:
-    return {"bootstrap.servers": bootstrap, "log_level": 0, "broker.address.family": "v4", **CLUSTER.admin_login(),
+    return {"bootstrap.servers": bootstrap, "log_level": 0, "broker.address.family": "v4", **(CLUSTER.admin_login() if bootstrap == BOOTSTRAP else {}),
             **{k.replace("_", "."): v for k, v in more.items()}}
 
 
@@ -306,6 +308,7 @@ def run_job(job: Callable[[T], str], installed: T) -> str:
     check("GRACCHUS" in os.environ, "set GRACCHUS to the binary to test")
     os.mkdir(WORK, 0o700)
     CLUSTER.start()
+    write(f"{WORK}/login.properties", properties({**CLUSTER.java_login()}))
     result = job(installed)
     check(CLUSTER.restarts, "the job killed no broker")
     CLUSTER.wait_until_healthy()
@@ -317,8 +320,8 @@ def run_job(job: Callable[[T], str], installed: T) -> str:
 
 def main(pip: list[str], install: Callable[[], T], job: Callable[[T], str]) -> NoReturn:
     """Installs and runs a job. The last line of output is its row in the ledger."""
-    if sys.argv[1:] not in ([], ["--secured"], ["--install"]):
-        sys.exit(f"{sys.modules['__main__'].__doc__}\nUsage: GRACCHUS=BINARY {NAME} [--secured | --install]")
+    if [flag for flag in sys.argv[1:] if flag != "--one-node"] not in ([], ["--tls"], ["--secured"], ["--install"]):
+        sys.exit(f"{sys.modules['__main__'].__doc__}\nUsage: GRACCHUS=BINARY {NAME} [--one-node] [--tls | --secured | --install]")
     passed = False
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
