@@ -147,8 +147,24 @@ def wait_for_leaders():
     sys.exit("load: not all partitions have a leader that answers")
 
 
+def commit_first_offsets() -> None:
+    """Spares the members a ListOffsets request during their first rebalance: see revoked_fetch.py."""
+    consumer = Consumer(CLIENT | {"group.id": clients.GROUP, "enable.auto.commit": False})
+    for _ in range(100):
+        try:
+            offsets = consumer.committed([TopicPartition(*place) for place in KEYS], 10)
+            if all(tp.offset >= 0 for tp in offsets):
+                return consumer.close()
+            absent = [TopicPartition(tp.topic, tp.partition, 0) for tp in offsets if tp.offset < 0 and tp.error is None]
+            consumer.commit(offsets=absent, asynchronous=False)
+        except KafkaException:
+            time.sleep(0.2)  # The coordinator is still loading.
+    sys.exit("load: cannot commit the group's first offsets")
+
+
 make_topics()
 wait_for_leaders()
+commit_first_offsets()
 producers = [threading.Thread(target=produce, args=(i,), daemon=True) for i in range(PRODUCERS)]
 members = [threading.Thread(target=consume, args=(i,), daemon=True) for i in range(MEMBERS)]
 for thread in producers + members:

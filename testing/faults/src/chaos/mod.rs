@@ -130,6 +130,8 @@ impl Options {
 
 /// So long after the end of a dead broker's session all partitions take records again, in 99 of 100 rounds.
 const FAILOVER_MAX_MS: u64 = 2000;
+/// A run with this many kills must have measured a failover, which takes one node that stays down.
+const KILLS_WITH_FAILOVER: u32 = 30;
 
 /// Runs the campaign; `true` when every round kept every promise and each negative control was seen to break one.
 pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
@@ -168,9 +170,12 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     for line in ledger.summary() {
         println!("\t{line}");
     }
-    let is_prompt = ledger.resumed_p99().is_none_or(|ms| ms <= FAILOVER_MAX_MS);
+    let is_prompt = match ledger.resumed_p99() {
+        Some(ms) => ms <= FAILOVER_MAX_MS,
+        None => options.kills < KILLS_WITH_FAILOVER,
+    };
     if !is_prompt {
-        println!("others took over later than {FAILOVER_MAX_MS} ms after the end of a session");
+        println!("no failover within {FAILOVER_MAX_MS} ms of the end of a session was shown");
     }
     Ok(ledger.is_clean() && can_fail && is_prompt)
 }
