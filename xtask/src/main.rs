@@ -53,7 +53,7 @@ const HELP: &str = "cargo xtask CHORE
                           killed meanwhile; ARGS go to its `operations`: [--only STEP] [--kills N] [--partitions N] [--jobs N]
   scrub [ARGS..]          sealed segments of running nodes are damaged, and repaired or reported; ARGS go to its `scrub`
   crowds [ARGS..]         groups of every kind with 10,000 members and 5,000 topics; ARGS go to its `crowds`
-  growth [--only KIND] [--up-to N]
+  growth [--only KIND] [--first N] [--up-to N]
                           the partitions, topics, connections, groups, ACLs and schemas of one node are doubled: what bends
   tiered [--only LIST] [--gigabytes N]
                           the speed and memory of tiered storage on MinIO, and the restore of a destroyed cluster
@@ -89,7 +89,7 @@ const HELP: &str = "cargo xtask CHORE
   console --screenshots   writes the pictures of docs/services/console.md
   registry [--source DIR] Karapace's tests of compatibility, and Confluent's Python and Java serializers
   rest [--source DIR]     kafka-rest's documented examples by curl. For these three GRACCHUS may name a binary: none is built
-  systems [NAME..] [--secured]
+  systems [NAME..] [--one-node] [--tls | --secured]
                           Flink, Spark, Kafka Connect and others, each on three nodes of which one is killed;
                           --secured runs connect-debezium and flink over TLS, SCRAM and ACLs. GRACCHUS may name a binary
   sql                     fmt, clippy and tests of sql/, then the console with that engine; builds DataFusion

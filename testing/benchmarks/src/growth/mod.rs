@@ -27,7 +27,10 @@ use registry::Registry;
 /// How far, and what.
 #[derive(Args)]
 pub struct Options {
-    /// No size is larger; the first is 1,000.
+    /// The first size, a multiple of 100.
+    #[arg(long, default_value_t = 1_000)]
+    first: usize,
+    /// No size is larger.
     #[arg(long, default_value_t = 64_000)]
     up_to: usize,
     /// Only this kind.
@@ -57,7 +60,6 @@ enum Kind {
     Schemas,
 }
 
-const FIRST: usize = 1_000;
 /// Partitions or topics of one request; every size is a multiple of it.
 const BATCH: usize = 100;
 /// So many groups are made at a time: each waits for syncs.
@@ -102,7 +104,10 @@ type Figure = (String, f64, f64);
 
 /// Runs the campaign; `true` when no figure bends.
 pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
-    ensure!(options.up_to >= FIRST, "the first size is {FIRST}");
+    ensure!(
+        (1..=options.up_to).contains(&options.first) && options.first.is_multiple_of(BATCH),
+        "--first must be a multiple of {BATCH}, and at most --up-to"
+    );
     raise_open_files()?;
     println!("us, cpu-us: of an item of this step; KiB: of an item; probes: ms; restart-us: of an item");
     let mut is_clean = true;
@@ -114,10 +119,7 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         println!("{name}, with {}", kind.settings().join(" "));
         let home = fresh_dir(&work.join("growth").join(&name))?;
         let registry = (kind == Kind::Schemas).then(Registry::on_free_port).transpose()?;
-        let own = match kind {
-            Kind::Connections => format!("max.connections={}", options.up_to + BATCH),
-            _ => registry.map(Registry::listener).unwrap_or_default(),
-        };
+        let own = registry.map(Registry::listener).unwrap_or_default();
         let settings = [kind.settings(), &[&own]].concat();
         let mut node = Node::new(binary, &home, &home.join("data"), &settings)?.serving()?;
         let (is_straight, told) = double(&mut node, kind, registry, options)
@@ -142,8 +144,8 @@ fn double(
     let empty_mb = tree_resident_mb(pid(node)?)?;
     let (mut rows, mut held) = (Vec::<Vec<Figure>>::new(), Vec::new());
     let (mut size, mut end) = (0, String::new());
-    while FIRST.max(size * 2) <= options.up_to {
-        let items = size..FIRST.max(size * 2);
+    while options.first.max(size * 2) <= options.up_to {
+        let items = size..options.first.max(size * 2);
         let (began, cpu) = (Instant::now(), tree_cpu(pid(node)?)?);
         line.1 = began + Duration::from_secs(options.patience);
         if let Err(error) = add(kind, registry, items.clone(), &mut line, &mut held) {
@@ -182,10 +184,10 @@ fn double(
         true => "no figure bends".to_owned(),
         false => format!("BENDS: {}", bent.join(", ")),
     };
-    let is_large_enough = end.is_empty() || size >= 10 * FIRST;
+    let is_large_enough = end.is_empty() || size >= 10 * options.first;
     Ok((
         bent.is_empty() && is_large_enough,
-        format!("from {FIRST} to {size} {found}{end}"),
+        format!("from {} to {size} {found}{end}", options.first),
     ))
 }
 
