@@ -73,6 +73,17 @@ fn two() -> [Node; 2] {
     [follower, leader]
 }
 
+/// A running controller, a stopped leader and a stopped follower.
+fn stopped_replicas() -> [Node; 3] {
+    let controller = Node::start(&SETTINGS);
+    let [mut leader, mut follower] = ["2", "3"].map(|id| controller.another_broker(id, &SETTINGS));
+    fill(&leader, &[2, 3]);
+    wait_until(|| read(&mut follower.connect(), "t").len() == RECORDS);
+    follower.stop();
+    leader.stop();
+    [controller, leader, follower]
+}
+
 fn file(node: &Node, base_offset: u64, kind: &str) -> PathBuf {
     node.dir().join(format!("data/t-0/{base_offset:020}.{kind}"))
 }
@@ -219,12 +230,7 @@ fn a_replica_that_lost_its_first_segment_keeps_its_log_start_offset_and_is_repai
 
 #[test]
 fn missing_first_segments_are_repaired_from_where_the_other_replica_starts() {
-    let controller = Node::start(&SETTINGS);
-    let [mut leader, mut follower] = ["2", "3"].map(|id| controller.another_broker(id, &SETTINGS));
-    fill(&leader, &[2, 3]);
-    wait_until(|| read(&mut follower.connect(), "t").len() == RECORDS);
-    follower.stop();
-    leader.stop();
+    let [_controller, mut leader, mut follower] = stopped_replicas();
     for base in [0, 3] {
         fs::remove_file(file(&leader, base, "log")).unwrap();
     }
@@ -241,12 +247,7 @@ fn missing_first_segments_are_repaired_from_where_the_other_replica_starts() {
 
 #[test]
 fn a_replica_that_has_lost_fewer_first_segments_keeps_the_others() {
-    let controller = Node::start(&SETTINGS);
-    let [mut leader, mut follower] = ["2", "3"].map(|id| controller.another_broker(id, &SETTINGS));
-    fill(&leader, &[2, 3]);
-    wait_until(|| read(&mut follower.connect(), "t").len() == RECORDS);
-    follower.stop();
-    leader.stop();
+    let [_controller, mut leader, mut follower] = stopped_replicas();
     for (node, base) in [(&leader, 0), (&leader, 3), (&follower, 0)] {
         fs::remove_file(file(node, base, "log")).unwrap();
     }

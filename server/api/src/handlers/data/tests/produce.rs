@@ -429,13 +429,7 @@ fn a_batch_behind_one_that_was_refused_for_the_moment_is_refused_for_the_moment_
     );
 }
 
-// Found by a slow link: librdkafka bumped its epoch, and duplicated what was unacknowledged in other partitions.
-#[test]
-fn a_batch_that_overtakes_one_sent_to_the_previous_leader_is_retried_once() {
-    use ErrorCode::{NotEnoughReplicas, OutOfOrderSequenceNumber};
-    let mut fixture = Fixture::new();
-    let topic_id = fixture.topic("orders", 1, &[]);
-    send(&fixture, idempotent(0, 0, 1));
+fn elect_with_a_follower(fixture: &mut Fixture, topic_id: model::Uuid) {
     fixture.apply([MetadataRecord::PartitionChange(PartitionChangeRecord {
         topic_id,
         partition_id: 0,
@@ -444,6 +438,16 @@ fn a_batch_that_overtakes_one_sent_to_the_previous_leader_is_retried_once() {
         directories: Some(vec![model::Uuid::ZERO; 2]),
         ..PartitionChangeRecord::default()
     })]);
+}
+
+// Found by a slow link: librdkafka bumped its epoch, and duplicated what was unacknowledged in other partitions.
+#[test]
+fn a_batch_that_overtakes_one_sent_to_the_previous_leader_is_retried_once() {
+    use ErrorCode::{NotEnoughReplicas, OutOfOrderSequenceNumber};
+    let mut fixture = Fixture::new();
+    let topic_id = fixture.topic("orders", 1, &[]);
+    send(&fixture, idempotent(0, 0, 1));
+    elect_with_a_follower(&mut fixture, topic_id);
     let sent = |sequence| code(&send(&fixture, idempotent(0, sequence, 1)));
     assert_eq!(
         [1, 3, 4].map(sent),
@@ -470,14 +474,7 @@ fn a_new_leader_waits_once_for_a_first_batch_that_went_to_the_previous_one() {
     for retried in [[0, 1, 2], [1, 2, 3]] {
         let mut fixture = Fixture::new();
         let topic_id = fixture.topic("orders", 1, &[]);
-        fixture.apply([MetadataRecord::PartitionChange(PartitionChangeRecord {
-            topic_id,
-            partition_id: 0,
-            leader: 1,
-            replicas: Some(vec![1, 2]),
-            directories: Some(vec![model::Uuid::ZERO; 2]),
-            ..PartitionChangeRecord::default()
-        })]);
+        elect_with_a_follower(&mut fixture, topic_id);
         let sent = |sequence| code(&send(&fixture, idempotent(0, sequence, 1)));
         assert_eq!([1, 2].map(sent), [NotEnoughReplicas; 2]);
         assert_eq!(retried.map(sent), [ErrorCode::None; 3]);
