@@ -716,3 +716,22 @@ fn commands_from_many_connections_are_carried_out_one_after_the_other() {
     assert!(results.iter().all(|(_, own)| *own == 5));
     assert_eq!(ask(&mut node.connect(), 12, None).topics.len(), 50);
 }
+
+#[test]
+fn the_leader_of_an_auto_created_topic_serves_it_once_another_broker_has_named_it() {
+    let first = Node::start(&[]);
+    let second = first.another_broker("2", &[]);
+    let mut clients = [first.connect(), second.connect()];
+    let mut led_by_second = 0;
+    for name in (0..40).map(|it| format!("t{it}")) {
+        let request = MetadataRequest {
+            topics: named(&[&name]),
+            ..MetadataRequest::default()
+        };
+        if clients[0].call(12, &request).topics[0].partitions[0].leader_id == 2 {
+            assert_eq!(super::compaction::fetch(&mut clients[1], &name, 0).error_code, 0);
+            led_by_second += 1;
+        }
+    }
+    assert!(led_by_second > 0);
+}

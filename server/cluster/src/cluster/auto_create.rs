@@ -4,18 +4,21 @@
 //!
 //! Kafka: `AutoTopicCreationManager`.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use broker_config::NodeConfig;
+use broker_network::peers::Lane;
 use broker_network::request::RequestContext;
 use broker_runtime::log_limit::LogLimit;
-use model::{CONSUMER_OFFSETS, ErrorCode, SHARE_GROUP_STATE, TRANSACTION_STATE};
-use tokio::time::timeout;
+use model::{BrokerId, CONSUMER_OFFSETS, ErrorCode, SHARE_GROUP_STATE, TRANSACTION_STATE};
+use tokio::time::{sleep, timeout};
 use wire::ApiKey;
 use wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse,
 };
+use wire::messages::metadata::{MetadataRequest, MetadataRequestTopic};
 
 use super::ask::{ClusterClient, Unanswered};
 
@@ -25,6 +28,9 @@ static REFUSALS: LogLimit = LogLimit::new();
 const TIMEOUT: Duration = Duration::from_secs(10);
 /// For how long this node may take to act on what was made elsewhere.
 const ACTED_ON: Duration = Duration::from_secs(5);
+/// How long a client waits for the other leaders of its new topics, and the pause between two requests to one.
+const LEADERS_READY: Duration = Duration::from_secs(1);
+const LEADER_BACKOFF: Duration = Duration::from_millis(5);
 
 /// Has topics made that were asked for by name, and returns once this node has acted on them. Yields why some were not
 /// made; one that somebody made meanwhile is not among them. Without a `client` they are this node's.
@@ -34,7 +40,47 @@ pub async fn auto_create(
     names: &[Arc<str>],
 ) -> Vec<NotMade> {
     let topics = names.iter().map(|name| template(&cluster.config, name));
-    create(cluster, client, topics.collect()).await
+    let not_made = create(cluster, client, topics.collect()).await;
+    if client.is_some() {
+        let _ = timeout(LEADERS_READY, await_leaders(cluster, names)).await;
+    }
+    not_made
+}
+
+/// The client produces as soon as it has its response. A leader that does not know the topic yet would drop its first
+/// `acks=0` records, and reorder those that are retried without idempotence. With Kafka, the client's backoff covers that time.
+async fn await_leaders(cluster: &ClusterClient, names: &[Arc<str>]) {
+    let image = cluster.metadata.image();
+    let mut led: BTreeMap<BrokerId, BTreeSet<&str>> = BTreeMap::new();
+    for topic in names.iter().filter_map(|name| image.topics.by_name(name)) {
+        for leader in topic.partitions.values().filter_map(|it| it.leader) {
+            led.entry(leader).or_default().insert(&topic.name);
+        }
+    }
+    led.remove(&cluster.config.node_id);
+    for (leader, topics) in led {
+        while lacks_any(cluster, leader, &topics).await {
+            sleep(LEADER_BACKOFF).await;
+        }
+    }
+}
+
+/// `false` also if the broker does not respond.
+async fn lacks_any(cluster: &ClusterClient, broker: BrokerId, topics: &BTreeSet<&str>) -> bool {
+    let topics = Vec::from_iter(topics.iter().map(|name| MetadataRequestTopic {
+        name: Some((*name).into()),
+        ..MetadataRequestTopic::default()
+    }));
+    let request = MetadataRequest {
+        topics: Some(topics),
+        allow_auto_topic_creation: false,
+        ..MetadataRequest::default()
+    };
+    let response = cluster
+        .ask_broker(broker, Lane::Clients, TIMEOUT, |_| request)
+        .await;
+    let unknown = ErrorCode::UnknownTopicOrPartition.code();
+    response.is_ok_and(|it| it.topics.iter().any(|topic| topic.error_code == unknown))
 }
 
 /// The same of topics that are described in full.
