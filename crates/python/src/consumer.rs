@@ -348,17 +348,25 @@ impl Consumer {
     }
 
     fn commit(&self, py: Python<'_>, offsets: Vec<Offset>) -> PyResult<Commit> {
+        let (offsets, (ends, outcome)) = (offsets_of(offsets), watch::channel(None));
         let begun = self.with(py, |consumer| {
-            let mut offsets = offsets_of(offsets);
             // Another thread may have polled since Python collected them.
-            offsets.retain(|it, _| !self.ready.lock().recreated.contains(it));
-            consumer.commit_offsets_in_background(offsets)
+            if self
+                .ready
+                .lock()
+                .recreated
+                .iter()
+                .any(|it| offsets.contains_key(it))
+            {
+                let (what, error) = ("committing offsets".into(), ErrorCode::UnknownTopicId.into());
+                ends.send_replace(Some(Err(ClientError::Broker { what, error })));
+                return Ok(());
+            }
+            let pending = consumer.commit_offsets_in_background(offsets)?;
+            tokio::spawn(async move { ends.send_replace(Some(pending.await)) });
+            Ok(())
         })?;
-        let (pending, (ends, outcome)) = (begun.map_err(raised)?, watch::channel(None));
-        self.cluster
-            .get()
-            .runtime
-            .spawn(async move { ends.send_replace(Some(pending.await)) });
+        begun.map_err(raised)?;
         let cluster = self.cluster.clone_ref(py);
         Ok(Commit { outcome, cluster })
     }
