@@ -184,7 +184,7 @@ fn double(
         true => "no figure bends".to_owned(),
         false => format!("BENDS: {}", bent.join(", ")),
     };
-    let is_large_enough = end.is_empty() || size >= 10 * options.first;
+    let is_large_enough = size >= 10 * options.first;
     Ok((
         bent.is_empty() && is_large_enough,
         format!("from {} to {size} {found}{end}", options.first),
