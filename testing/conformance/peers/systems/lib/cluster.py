@@ -112,7 +112,8 @@ class Gracchus(Cluster):
             for key in ("listeners", "advertised.listeners"):
                 settings[key] = str(settings[key]).replace("PLAINTEXT://", "SSL://")
             settings |= {"listener.security.protocol.map": "SSL:SSL,BROKERS:PLAINTEXT,CONTROLLER:PLAINTEXT",
-                         "ssl.keystore.type": "PEM", "ssl.keystore.location": self.tls.keystore}
+                         "ssl.keystore.type": "PEM", "ssl.keystore.location": self.tls.keystore,
+                         "ssl.truststore.type": "PEM", "ssl.truststore.location": self.tls.authority}  # For the registry.
         return settings
 
     def start(self) -> None:
@@ -150,7 +151,7 @@ class Gracchus(Cluster):
                 "sasl.jaas.config": f'org.apache.kafka.common.security.scram.ScramLoginModule required username="{USER}" password="{self.password}";'}
 
     def librdkafka_tls(self) -> dict[str, str]:
-        return {"security.protocol": "SSL", "ssl.ca.location": self.tls.authority} if self.tls else {}
+        return {"security.protocol": "ssl", "ssl.ca.location": self.tls.authority} if self.tls else {}
 
     def admin_login(self) -> dict[str, str]:
         """The settings of librdkafka, which writes a job's input and checks its output as the super user."""
