@@ -11,14 +11,14 @@ use anyhow::Result;
 use clap::ValueEnum;
 use harness::program::Printed as _;
 
-/// The call, from Python's standard library: no crate offers it without `unsafe`. The process is stopped in the same
-/// breath: a machine without power acknowledges nothing, but a broker that lives on for some milliseconds would, and
-/// the kernel tells a sync that this call overtakes now and then that all is well (seen in 1 of 100 cuts with a plain
-/// loop of write, fdatasync and note).
-const SHUTDOWN: &str = "import fcntl,os,signal,struct,sys\n\
-    folder = os.open(sys.argv[1], os.O_RDONLY)\n\
-    if len(sys.argv) > 2: os.kill(int(sys.argv[2]), signal.SIGSTOP)\n\
-    fcntl.ioctl(folder, 0x8004587d, struct.pack('I', 2))";
+/// The call, from Python's standard library: no crate offers it without `unsafe`. The script kills the processes itself,
+/// just before. A broker that lived on would acknowledge a sync that the call overtook (1 of 100 such syncs succeeds), and
+/// one that was stopped while Python starts would have time to finish its writes, and keep its clients waiting.
+const SHUTDOWN: &str = "import fcntl,os,signal,struct,sys,time\n\
+    disks = [os.open(path, os.O_RDONLY) for path in sys.argv[2:]]\n\
+    print(time.time_ns() // 1000000)\n\
+    for pid in sys.argv[1].split(): os.kill(int(pid), signal.SIGKILL)\n\
+    for disk in disks: fcntl.ioctl(disk, 0x8004587d, struct.pack('I', 2))";
 
 /// Ever smaller files, as many as there is room for, but for one that keeps the place of what is to be left.
 const FILL: &str = "mkdir \"$0\" && cd \"$0\" || exit; [ $1 = 0 ] || fallocate -l $1M left || exit\n\
@@ -105,9 +105,16 @@ impl Image {
     /// The power goes: the process, if there is one, says no more, later writes fail, and nothing that was not synced
     /// will be there again.
     pub(crate) fn cut(&self, process: Option<u32>) -> Result<()> {
+        Image::cut_all(&[self], process.as_slice()).map(drop)
+    }
+
+    /// The same for several machines at once. Returns when it happened, in milliseconds since the epoch.
+    pub(crate) fn cut_all(images: &[&Image], processes: &[u32]) -> Result<u64> {
+        let pids = Vec::from_iter(processes.iter().map(u32::to_string));
         let mut cut = Command::new("python3");
-        cut.args(["-c", SHUTDOWN]).arg(&self.mount_point);
-        cut.args(process.map(|pid| pid.to_string())).printed().map(drop)
+        cut.args(["-c", SHUTDOWN, &pids.join(" ")]);
+        cut.args(images.iter().map(|it| &it.mount_point));
+        Ok(cut.printed()?.trim().parse()?)
     }
 
     /// Leaves so many MiB of room.

@@ -55,6 +55,8 @@ pub(crate) struct Cluster {
     ended: Vec<Broken>,
     /// Nodes whose disk may have lost something by other means than power.
     pub(crate) damaged: Vec<usize>,
+    /// When the last power cut happened.
+    pub(crate) power_cut_ms: u64,
 }
 
 impl Cluster {
@@ -85,6 +87,7 @@ impl Cluster {
             paused: Vec::new(),
             ended: Vec::new(),
             damaged: Vec::new(),
+            power_cut_ms: 0,
         };
         // Timeouts are a third of the defaults: a round mostly waits for them.
         let shared = format!(
@@ -142,12 +145,15 @@ impl Cluster {
 
     /// The power of all these nodes goes at one moment: none says anything after another lost it.
     pub(crate) fn cut_power(&mut self, numbers: &[usize]) -> Result<()> {
+        let mut pids = Vec::new();
         for number in numbers {
-            self.node(*number)?.signal(Signal::STOP)?;
+            let node = self.node(*number)?;
+            if node.is_running() {
+                pids.extend(node.pid());
+            }
         }
-        for number in numbers {
-            self.disk(*number)?.cut(None)?;
-        }
+        let disks: Result<Vec<_>> = numbers.iter().map(|number| self.disk(*number)).collect();
+        self.power_cut_ms = Image::cut_all(&disks?, &pids)?;
         for number in numbers {
             self.node(*number)?.kill()?;
             self.disk(*number)?.remount()?;

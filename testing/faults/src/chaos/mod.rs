@@ -359,7 +359,7 @@ impl Job<'_> {
         let heard_ms = cluster
             .controller_began_ms(&logged, now_ms())?
             .unwrap_or(0)
-            .max(start_ms - HEARTBEAT_MS);
+            .max(start_ms.max(cluster.power_cut_ms) - HEARTBEAT_MS);
         // After a fast failover, the longest pause may be a later one between two records of the calm load.
         let waits = load.told.pauses_between(start_ms, heard_ms + SESSION_MS);
         let resumed_ms = waits.iter().map(|(_, to)| *to).max();

@@ -463,7 +463,7 @@ impl Campaign<'_> {
     }
 }
 
-/// The process stops, the file system takes no more writes, then the process goes, then the file system comes back with what was synced.
+/// The process dies and the file system takes no more writes, then it comes back with what was synced.
 fn cut_power(node: &mut Node, image: &Image) -> Result<()> {
     image.cut(node.pid())?;
     node.kill()?;
