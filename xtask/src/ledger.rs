@@ -17,7 +17,14 @@ const HEAD: &str = "commit\tcampaign\tresult\tfigures";
 pub(crate) const RESULTS: &str = "campaigns/suites.tsv";
 
 /// The flags whose number says what is tested. Other numbers are seeds and amounts.
-const NUMERIC_SETTINGS: [&str; 4] = ["--cluster", "--nodes", "--seconds", "--session-ms"];
+const NUMERIC_SETTINGS: [&str; 6] = [
+    "--bucket-outages",
+    "--cluster",
+    "--nodes",
+    "--partitions",
+    "--seconds",
+    "--session-ms",
+];
 
 /// One ledger.
 pub(crate) struct Ledger {
@@ -186,7 +193,9 @@ mod tests {
         let new = format!("{HEAD}\nabc\t-y\tclean\t2\ndef\t-x\tclean\t4\n");
         assert_eq!(replaced(&old, "def", "-x", row()), new);
         assert_eq!(replaced(&old, "def", "--kills 7 -x --restart", row()), new);
-        assert!(replaced(&old, "def", "-x --nodes 3", row()).starts_with(&old));
+        for other in ["-x --nodes 3", "-x --bucket-outages 9", "-x --partitions 0"] {
+            assert!(replaced(&old, "def", other, row()).starts_with(&old));
+        }
         assert_eq!(
             replaced("", "def", "-x", row()),
             format!("{HEAD}\ndef\t-x\tclean\t4\n")
