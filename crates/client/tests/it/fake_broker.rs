@@ -249,8 +249,7 @@ fn answer(
         ApiKey::Fetch => reply!(FetchRequest, fetch),
         ApiKey::ListOffsets => reply!(ListOffsetsRequest, list_offsets),
         ApiKey::FindCoordinator => {
-            let response = find_coordinator(address, error);
-            encode::<FindCoordinatorRequest>(header, version, &response)
+            encode::<FindCoordinatorRequest>(header, version, &find_coordinator(address, error))
         }
         ApiKey::JoinGroup => reply!(JoinGroupRequest, join_group),
         ApiKey::SyncGroup => reply!(SyncGroupRequest, sync_group),
