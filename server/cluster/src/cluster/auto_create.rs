@@ -13,7 +13,7 @@ use broker_network::peers::Lane;
 use broker_network::request::RequestContext;
 use broker_runtime::log_limit::LogLimit;
 use model::{BrokerId, CONSUMER_OFFSETS, ErrorCode, SHARE_GROUP_STATE, TRANSACTION_STATE};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
 use wire::ApiKey;
 use wire::messages::create_topics::{
     CreatableTopic, CreatableTopicConfig, CreateTopicsRequest, CreateTopicsResponse,
@@ -42,7 +42,7 @@ pub async fn auto_create(
     let topics = names.iter().map(|name| template(&cluster.config, name));
     let not_made = create(cluster, client, topics.collect()).await;
     if client.is_some() {
-        let _ = timeout(LEADERS_READY, await_leaders(cluster, names)).await;
+        await_leaders(cluster, names).await;
     }
     not_made
 }
@@ -58,8 +58,10 @@ async fn await_leaders(cluster: &ClusterClient, names: &[Arc<str>]) {
         }
     }
     led.remove(&cluster.config.node_id);
+    let deadline = Instant::now() + LEADERS_READY;
+    // No timer without another leader: an in-process node has no runtime.
     for (leader, topics) in led {
-        while lacks_any(cluster, leader, &topics).await {
+        while timeout_at(deadline, lacks_any(cluster, leader, &topics)).await == Ok(true) {
             sleep(LEADER_BACKOFF).await;
         }
     }
