@@ -71,6 +71,8 @@ impl Active {
         let versions = RecordVersions::of(&self.decided.image().features);
         let position = member.propose(records, versions, now_ms)?;
         let applied = self.decided.apply_batch(records, position);
+        // Only committed changes are published. This delta would keep every topic and ACL that ever existed.
+        self.decided.take_delta();
         applied.map_err(|error| Broken::Apply(position.offset, error))
     }
 }

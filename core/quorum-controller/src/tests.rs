@@ -127,6 +127,12 @@ fn create_topic(alone: &mut QuorumController, replication_factor: i16) {
     made.unwrap().reply[0].1.as_ref().unwrap();
 }
 
+#[test]
+fn the_active_controller_keeps_no_history_of_its_decisions() {
+    let mut active = with_a_partition().active.unwrap();
+    assert_eq!(active.decided.take_delta(), Delta::default());
+}
+
 fn is_told(happenings: Vec<Happening>) -> bool {
     happenings.contains(&Happening::Unclean(1))
 }
