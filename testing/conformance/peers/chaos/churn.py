@@ -18,7 +18,8 @@ import clients
 from confluent_kafka import Consumer, KafkaException, Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
-CLIENT = clients.client(sys.argv[1])
+# A producer's metadata refresh must not create its deleted topic again.
+CLIENT = clients.client(sys.argv[1]) | {"allow.auto.create.topics": False}
 TIMEOUT = 60
 RECORDS = 60
 PADDING = b" " * 500
