@@ -101,6 +101,15 @@ pub fn metadata(address: &str, topic: Option<&str>) -> Result<Metadata> {
 
 /// Where partitions of a topic end, by ListOffsets 6; fails unless this broker leads and serves them all.
 pub fn ends(address: &str, topic: &str, indexes: &[i32]) -> Result<Vec<i64>> {
+    list_offsets(address, topic, indexes, -1)
+}
+
+/// A partition's log start offset. `address` must be its leader's.
+pub fn log_start(address: &str, partition: &Partition) -> Result<i64> {
+    Ok(list_offsets(address, &partition.topic, &[partition.index], -2)?[0])
+}
+
+fn list_offsets(address: &str, topic: &str, indexes: &[i32], timestamp: i64) -> Result<Vec<i64>> {
     let mut request = Frame::new(2, 6);
     request.i32(-1);
     request.i8(0);
@@ -110,7 +119,7 @@ pub fn ends(address: &str, topic: &str, indexes: &[i32]) -> Result<Vec<i64>> {
     for index in indexes {
         request.i32(*index);
         request.i32(-1);
-        request.i64(-1);
+        request.i64(timestamp);
         request.end();
     }
     request.end();
@@ -118,19 +127,19 @@ pub fn ends(address: &str, topic: &str, indexes: &[i32]) -> Result<Vec<i64>> {
     let bytes = call(address, request)?;
     let mut answer = Answer::new(&bytes);
     let _throttle_and_topic = (answer.i32()?, answer.length()?, answer.bytes()?);
-    let mut ends = Vec::new();
+    let mut offsets = Vec::new();
     for _ in 0..count(&mut answer)? {
         let (index, code, _timestamp) = (answer.i32()?, answer.i16()?, answer.number::<8>()?);
         ensure!(code == 0, "{address} answers error {code} for {topic}-{index}");
-        ends.push(i64::from_be_bytes(answer.number()?));
+        offsets.push(i64::from_be_bytes(answer.number()?));
         let _epoch = answer.i32()?;
         skip_tags(&mut answer)?;
     }
     ensure!(
-        ends.len() == indexes.len(),
+        offsets.len() == indexes.len(),
         "{address} leaves partitions of {topic} out"
     );
-    Ok(ends)
+    Ok(offsets)
 }
 
 /// The length of an array.

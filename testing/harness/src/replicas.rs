@@ -63,9 +63,41 @@ pub fn records(folder: &Path) -> Result<Vec<u8>> {
     Ok(all)
 }
 
+/// A log without the batches that end below `offset`.
+pub fn from_offset(mut log: &[u8], offset: i64) -> &[u8] {
+    while let Some((_, rest)) = split_batch(log).filter(|(last, _)| *last < offset) {
+        log = rest;
+    }
+    log
+}
+
+/// The first batch's last offset, and what follows that batch.
+fn split_batch(log: &[u8]) -> Option<(i64, &[u8])> {
+    let field = |at: usize| Some(u32::from_be_bytes(*log.get(at..)?.first_chunk()?));
+    let (base, length, last_delta) = (i64::from_be_bytes(*log.first_chunk()?), field(8)?, field(23)?);
+    Some((
+        base.checked_add(last_delta.into())?,
+        log.get(12 + length as usize..)?,
+    ))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_whole_batches_below_the_offset_are_dropped() {
+        let batch_of_two = |base| {
+            let mut batch = [0; 61];
+            (batch[7], batch[11], batch[26]) = (base, 49, 1);
+            batch
+        };
+        let log = [0, 2].map(batch_of_two).concat();
+        for (offset, dropped) in [(0, 0), (1, 0), (2, 61), (3, 61), (4, 122)] {
+            assert_eq!(from_offset(&log, offset), &log[dropped..]);
+        }
+        assert_eq!(from_offset(&log[..100], 4), &log[61..100]);
+    }
 
     #[test]
     fn the_same_bytes_may_lie_in_other_segments() {

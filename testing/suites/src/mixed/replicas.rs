@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use anyhow::{Context as _, Result, ensure};
-use harness::layout::Partition;
-use harness::replicas::records;
+use harness::layout::{self, Partition};
+use harness::replicas::{from_offset, records};
 use serde_json::{Value, json};
 
 use super::cluster::{Cluster, Kind, at_length};
@@ -99,7 +99,20 @@ pub(super) fn compare(cluster: &mut Cluster) -> Result<usize> {
 
 /// The same for one partition, at once. One that is written meanwhile may differ.
 pub(super) fn compare_one(cluster: &Cluster, partition: &Partition) -> Result<usize> {
-    let copy = |id: i32| records(&cluster.data(id).join(partition.name()));
+    // The share coordinator deletes old records, which a replica that is added later never gets.
+    let start = match partition.topic.as_str() {
+        "__share_group_state" => {
+            // The leader may have changed since the caller looked.
+            let mut addresses = partition.replicas.iter().map(|id| cluster.nodes.address(*id));
+            let start = addresses.find_map(|address| layout::log_start(&address, partition).ok());
+            start.with_context(|| format!("no replica serves the log start offset of {partition:?}"))?
+        }
+        _ => 0,
+    };
+    let copy = |id: i32| -> Result<Vec<u8>> {
+        let log = records(&cluster.data(id).join(partition.name()))?;
+        Ok(from_offset(&log, start).to_vec())
+    };
     let before = copy(partition.leader)?;
     let copies = partition
         .replicas
