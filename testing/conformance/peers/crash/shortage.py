@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""What a broker has to do while it lacks something: shortage.py BOOTSTRAP DATA_DIR PREFIX
+"""What a broker has to do while it lacks something: shortage.py BOOTSTRAP DATA_DIR PREFIX BROKER_PID
 
 Makes and fills topics whose names begin with PREFIX, and says `started`. Then each line of its standard input names one of
 the STEPS, and is answered with `done` or with what was wrong. All goes over one connection that was made beforehand, and
@@ -11,7 +11,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.realpath(__file__)), ".."))
 import raw
 
-(HOST, PORT), DATA, PREFIX = sys.argv[1].split(":"), sys.argv[2], sys.argv[3]
+(HOST, PORT), (DATA, PREFIX, PID) = sys.argv[1].split(":"), sys.argv[2:]
 WRITTEN, DELETED, TRIMMED, EXPIRED = TOPICS = [f"{PREFIX}-{name}" for name in ("written", "deleted", "trimmed", "expired")]
 UNKNOWN_TOPIC, KAFKA_STORAGE_ERROR, PATIENCE = 3, 56, 60
 connection = raw.Connection(HOST, int(PORT), timeout=2 * PATIENCE)
@@ -54,6 +54,26 @@ def read(topic, wanted):
         offset = found[-1][0] + 1
     if found != wanted:
         raise Wrong(f"{topic} has {found} instead of {wanted}; error code {answer['error_code']}")
+
+
+def is_open(topic: str, base_offset: int) -> bool:
+    for link in glob.glob(f"/proc/{PID}/fd/*"):
+        with contextlib.suppress(FileNotFoundError):
+            if os.readlink(link).endswith(f"/{topic}-0/{base_offset:020}.log"):
+                return True
+    return False
+
+
+def read_if_open() -> None:
+    """A checkpoint closes idle logs. Only then may a read fail, and with a retriable error."""
+    offset, value = acknowledged[TRIMMED][-1]
+    answer = fetch(TRIMMED, offset)
+    if answer["error_code"] == KAFKA_STORAGE_ERROR and not is_open(TRIMMED, offset):
+        print(f"{TRIMMED} is closed, and its read was refused", file=sys.stderr)
+        return
+    found = [(record[0], record[3]) for record in raw.records(answer["records"] or b"")[0]]
+    if found != [(offset, value)]:
+        raise Wrong(f"{TRIMMED} has {found} at offset {offset}; error code {answer['error_code']}")
 
 
 def segments(topic):
@@ -121,7 +141,7 @@ STEPS = {
     "writes are refused": refused,
     "writes are taken": lambda: until("the error code of a write", lambda: produce(WRITTEN)["error_code"]),
     "all is read": lambda: read(WRITTEN, acknowledged[WRITTEN]),
-    "the newest is read": lambda: read(TRIMMED, acknowledged[TRIMMED][-1:]),
+    "an open log is read": read_if_open,
     "deletions are answered": ask_to_remove,
     "deletions are taken": remove,
     "files are removed": removed,

@@ -76,11 +76,11 @@ impl Shortage {
             // Nothing can be opened: older segments and folders have to wait.
             Shortage::Descriptors(0) => &[
                 "writes are refused",
-                "the newest is read",
+                "an open log is read",
                 "deletions are answered",
             ],
             // Whatever needs several files may fail half way.
-            Shortage::Descriptors(_) => &["the newest is read", "deletions are answered"],
+            Shortage::Descriptors(_) => &["an open log is read", "deletions are answered"],
         }
     }
 
@@ -96,9 +96,9 @@ impl Shortage {
         command
             .arg(node.bootstrap())
             .arg(image.mount_point().join("data"));
-        command.arg(format!("short-{round}"));
-        let mut script = Script::start(&mut command, node.log().with_file_name("shortage.log"))?;
         let pid = node.pid().context("the node runs")?;
+        command.args([format!("short-{round}"), pid.to_string()]);
+        let mut script = Script::start(&mut command, node.log().with_file_name("shortage.log"))?;
         match self {
             Shortage::LittleRoom => image.fill(16)?,
             Shortage::NoRoom => {
