@@ -13,6 +13,7 @@ mod copies;
 mod data;
 mod deposed;
 mod disks;
+mod forwarding;
 mod groups;
 mod kafka_files;
 mod listeners;

@@ -4,6 +4,7 @@ mod admit;
 mod answer_budget;
 mod api;
 mod node;
+mod not_controller;
 mod registry;
 mod serve;
 #[cfg(any(test, feature = "testing"))]
@@ -14,6 +15,7 @@ pub use answer_budget::{AnswerBudget, AnswerFull};
 pub use api::{Access, Awaited, Handler, Reply};
 pub use node::BrokerParts;
 pub use node::{Node, NodeParts, Reporter};
+pub(crate) use not_controller::payload;
 pub use registry::{Api, ApiTable, api};
 pub(crate) use serve::{answer_to, read_body};
 

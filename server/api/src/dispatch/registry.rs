@@ -9,6 +9,7 @@ use wire::api::ApiKey;
 
 use super::api::{Access, Handler};
 use super::node::Node;
+use super::not_controller::has_not_controller;
 use super::serve::{call, serve};
 
 /// An API's way from a request's body to its outcome.
@@ -24,6 +25,8 @@ pub struct Api {
     pub(super) serve: ServeApi,
     /// The same handler for a request that the node sends to itself.
     pub(crate) call: fn(Arc<Node>, RequestContext, AnyMessage) -> LocalResponse,
+    /// Whether an encoded response of a version has the error `NOT_CONTROLLER`.
+    pub(super) has_not_controller: fn(i16, bytes::Bytes) -> bool,
 }
 
 /// A line of the table.
@@ -33,6 +36,7 @@ pub const fn api<H: Handler>() -> Api {
         access: H::ACCESS,
         serve: serve::<H>,
         call: call::<H>,
+        has_not_controller: has_not_controller::<H>,
     }
 }
 

@@ -16,6 +16,7 @@ use bytes::Bytes;
 
 use crate::dispatch::{Api, ApiTable, Node};
 use crate::handlers::APIS;
+use forward::ControllerRequest;
 use gate::Gate;
 
 /// Serves the APIs of one kind of listener. Kafka: `KafkaApis` and `ControllerApis`.
@@ -46,12 +47,18 @@ impl Service for ApiService {
         self.apis.parse(self.node.config.network.versions, frame)
     }
 
-    fn run(&self, mut request: Request, connection: &Arc<ConnectionInfo>) -> Outcome {
+    fn run(&self, request: Request, connection: &Arc<ConnectionInfo>) -> Outcome {
         let (node, apis) = (&self.node, &self.apis);
         let is_clients = connection.listener.used_by == ListenerUse::Broker;
-        match request.take_forwardable_frame() {
-            Some(frame) if is_clients && !node.controller.is_active() => {
-                forward::forward(node.clone(), apis.clone(), connection.clone(), frame, request)
+        match request.controller_frame() {
+            Some(frame) if is_clients => {
+                let routed = ControllerRequest {
+                    node: node.clone(),
+                    apis: apis.clone(),
+                    connection: connection.clone(),
+                    frame,
+                };
+                routed.route(request)
             }
             _ => apis.run_here(node, request, connection),
         }

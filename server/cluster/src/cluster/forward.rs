@@ -30,6 +30,7 @@ const TAKEN: Duration = Duration::from_secs(1);
 const ENVELOPE_BYTES: usize = 4096;
 /// For how long an answer waits until this node has acted on what it tells of.
 const ACTED_ON: Duration = Duration::from_secs(5);
+const NO_RESPONSE: &str = "no controller responded to a forwarded request";
 
 /// What became of a request that was to travel to the controller.
 pub enum Forwarded {
@@ -85,16 +86,12 @@ impl ClusterClient {
             if self.controller.is_active() {
                 return Forwarded::IsHere;
             }
-            let asked_at = Instant::now();
             if let Some(forwarded) = self.envelope(connection, frame.clone()).await {
                 return forwarded;
             }
-            if asked_at.elapsed() > TAKEN {
-                break;
-            }
             sleep(BACK_OFF).await;
         }
-        Forwarded::Lost("no controller responded to a forwarded request")
+        Forwarded::Lost(NO_RESPONSE)
     }
 
     /// One attempt; `None` where there may be a better one.
@@ -108,8 +105,11 @@ impl ClusterClient {
                 std::net::IpAddr::V6(ip) => Bytes::copy_from_slice(&ip.octets()),
             },
         };
+        let sent_at = Instant::now();
         let answer = self.peers.answer(&address, Lane::Forwarded, TIMEOUT, |_| request);
-        let response = answer.await.ok()?;
+        let Ok(response) = answer.await else {
+            return (sent_at.elapsed() > TAKEN).then_some(Forwarded::Lost(NO_RESPONSE));
+        };
         if response.error_code == ErrorCode::NotController.code() {
             return None;
         }

@@ -440,7 +440,10 @@ impl Running {
                 tracing::error!("{}", Undecided::Wrong(broken));
                 (ControllerError::Broken, Ok(()))
             }
-            Undecided::Broken(broken) => (ControllerError::Stopped, Err(broken)),
+            Undecided::Broken(broken) => {
+                self.refuse_held(ControllerError::Stopped);
+                (ControllerError::Stopped, Err(broken))
+            }
         };
         if let Some(answer) = answer {
             answer(Err(error));
@@ -562,7 +565,11 @@ impl Running {
         }
     }
 
+    /// Ends this node's time as the active controller.
     fn refuse_held(&mut self, error: ControllerError) {
+        // First, so that the rejected requests are forwarded.
+        self.standing
+            .send_if_modified(|it| std::mem::take(&mut it.is_active));
         for held in self.held.drain(..) {
             (held.answer)(Err(error));
         }

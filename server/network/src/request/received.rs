@@ -24,12 +24,11 @@ pub struct Request {
 
 impl Request {
     pub fn new(spec: &'static ApiSpec, header: RequestHeader, body: Reader, frame: Bytes) -> Request {
-        let is_forwardable = spec.by_controller && !spec.has_part_of_broker;
         Request {
             spec,
             header,
             body,
-            frame: is_forwardable.then_some(frame),
+            frame: spec.by_controller.then_some(frame),
         }
     }
 
@@ -71,9 +70,14 @@ impl Request {
         self.spec.by_controller
     }
 
-    /// The whole frame, once, if a broker forwards requests of this API unchanged.
-    pub fn take_forwardable_frame(&mut self) -> Option<Bytes> {
-        self.frame.take()
+    /// Whether its handler runs on a broker too, and forwards what is left.
+    pub fn has_part_of_broker(&self) -> bool {
+        self.spec.has_part_of_broker
+    }
+
+    /// The whole frame, if the request needs the active controller.
+    pub fn controller_frame(&self) -> Option<Bytes> {
+        self.frame.clone()
     }
 
     /// Its context and its undecoded body.

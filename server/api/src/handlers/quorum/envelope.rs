@@ -6,20 +6,18 @@ use std::task::{Context, Poll, ready};
 
 use broker_config::ListenerUse;
 use broker_network::request::{Outcome, Pending, read_principal};
-use bytes::BytesMut;
 use model::ErrorCode;
 use model::acl::Operation;
-use wire::Segment;
 use wire::messages::envelope::{EnvelopeRequest as Request, EnvelopeResponse as Response};
+use wire::{ApiKey, Segment};
 
 use crate::dispatch::{
     ANONYMOUS, Access, ApiSpec, ApiTable, Awaited, ConnectionInfo, Handler, Keeps, Node, Place, Proof, Reply,
-    RequestContext,
+    RequestContext, payload,
 };
 use crate::handlers::APIS;
 
-/// What an answer has before its header.
-const LENGTH_BYTES: usize = 4;
+static FORWARDED: LazyLock<ApiTable> = LazyLock::new(|| ApiTable::new(APIS, ListenerUse::Broker));
 
 /// The handler.
 pub struct Envelope;
@@ -34,7 +32,6 @@ impl Handler for Envelope {
     }
 
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
-        static FORWARDED: LazyLock<ApiTable> = LazyLock::new(|| ApiTable::new(APIS, ListenerUse::Broker));
         if !node.controller.is_active() {
             return Reply::Now(refused(ErrorCode::NotController));
         }
@@ -44,7 +41,8 @@ impl Handler for Envelope {
         match FORWARDED.parse(node.config.network.versions, request.request_data) {
             Ok(inner) if inner.is_by_controller() => {
                 // The listener it came through decides nothing here: what is forwarded is the controller's to do.
-                reply(node, FORWARDED.run_here(node, inner, &connection))
+                let api = (inner.api(), inner.version());
+                reply(node, api, FORWARDED.run_here(node, inner, &connection))
             }
             _ => Reply::Now(refused(ErrorCode::InvalidRequest)),
         }
@@ -78,36 +76,35 @@ fn client(context: &RequestContext, request: &Request) -> Option<Arc<ConnectionI
 }
 
 /// The answer to the client, once it is there.
-fn reply(node: &Arc<Node>, outcome: Outcome) -> Reply<Response> {
+fn reply(node: &Arc<Node>, api: (ApiKey, i16), outcome: Outcome) -> Reply<Response> {
     match outcome {
+        // The broker sends it to the next controller.
+        Outcome::Answer(frame) if FORWARDED.is_not_controller(node, api, &frame) => {
+            Reply::Now(refused(ErrorCode::NotController))
+        }
         Outcome::Answer(frame) => Reply::Now(answer(node, &frame)),
         Outcome::Pending(pending) => Reply::Later {
             answer: Box::new(Enveloped {
                 node: node.clone(),
+                api,
                 pending,
             }),
             keeps: Keeps::Request,
         },
         Outcome::Blocking(work) => {
             let node = node.clone();
-            Reply::Blocking(Box::new(move || reply(&node, work())))
+            Reply::Blocking(Box::new(move || reply(&node, api, work())))
         }
         Outcome::Nothing | Outcome::Close(_) => Reply::Now(refused(ErrorCode::InvalidRequest)),
     }
 }
 
 fn answer(node: &Node, frame: &[Segment]) -> Response {
-    let mut bytes = BytesMut::new();
-    for segment in frame {
-        if let Segment::Bytes(part) = segment {
-            bytes.extend_from_slice(part);
-        }
-    }
     // A client is answered once the image has its change, which may be before the controller has said how far it is.
     let acted_on = node.metadata.image().position.offset.0.saturating_add(1);
     let committed_end = acted_on.max(node.controller.standing().borrow().committed_end.0);
     Response {
-        response_data: Some(bytes.freeze().slice(LENGTH_BYTES..)),
+        response_data: Some(payload(frame)),
         error_code: 0,
         committed_end,
     }
@@ -115,12 +112,13 @@ fn answer(node: &Node, frame: &[Segment]) -> Response {
 
 struct Enveloped {
     node: Arc<Node>,
+    api: (ApiKey, i16),
     pending: Box<dyn Pending>,
 }
 
 impl Awaited<Response> for Enveloped {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<Response>> {
         let outcome = ready!(self.pending.poll(context));
-        Poll::Ready(reply(&self.node, outcome))
+        Poll::Ready(reply(&self.node, self.api, outcome))
     }
 }
