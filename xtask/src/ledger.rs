@@ -46,9 +46,9 @@ impl Ledger {
         })
     }
 
-    /// The clean executions of a fuzz target in this tree.
-    pub(crate) fn executions(&self, target: &str) -> u64 {
-        executions(&self.progress(), &self.commit, target)
+    /// The sum of the clean slices in this tree: the executions or the seconds of a fuzz target.
+    pub(crate) fn total(&self, target: &str) -> u64 {
+        total(&self.progress(), &self.commit, target)
     }
 
     /// The seeds that a campaign has run clean in this tree.
@@ -166,7 +166,7 @@ fn clean<'a>(ledger: &'a str, commit: &'a str, campaign: &'a str) -> impl Iterat
     })
 }
 
-fn executions(ledger: &str, commit: &str, target: &str) -> u64 {
+fn total(ledger: &str, commit: &str, target: &str) -> u64 {
     let runs = clean(ledger, commit, target).filter_map(|runs| runs.parse::<u64>().ok());
     runs.sum()
 }
@@ -184,7 +184,7 @@ fn seeds(ledger: &str, commit: &str, campaign: &str) -> Vec<Range<u64>> {
 
 #[cfg(test)]
 mod tests {
-    use super::{HEAD, executions, replaced, seeds};
+    use super::{HEAD, replaced, seeds, total};
 
     #[test]
     fn a_result_replaces_the_rows_of_its_setting_alone() {
@@ -216,9 +216,9 @@ mod tests {
             "{HEAD}\nabc\tframe\tclean\t10\nabc\trecords\tclean\t5\nabc\tframe\tfound\t7\n\
              def\tframe\tclean\t1\nabc\tframe\tclean\t2\n"
         );
-        assert_eq!(executions(&ledger, "abc", "frame"), 12);
-        assert_eq!(executions(&ledger, "def", "frame"), 1);
-        assert_eq!(executions(&ledger, "abc", "codec"), 0);
+        assert_eq!(total(&ledger, "abc", "frame"), 12);
+        assert_eq!(total(&ledger, "def", "frame"), 1);
+        assert_eq!(total(&ledger, "abc", "codec"), 0);
     }
 
     #[test]

@@ -8,6 +8,7 @@ mod campaign;
 mod dist;
 mod docs;
 mod features;
+mod fuzz;
 mod ledger;
 mod release;
 mod released;
@@ -104,7 +105,7 @@ const HELP: &str = "cargo xtask CHORE
                           the deterministic node by seeds, or a cluster with --cluster NODES, up to N seeds of this commit;
                           --plants looks whether each planted fault is found; other ARGS go to the simulator
   fuzz [--runs N] [--minutes N] [TARGET..]
-                          fuzz campaign up to N executions a target (default 1,000,000) of this commit, or for N minutes each
+                          fuzz campaign up to N executions a target (default 1,000,000) of this commit, or N minutes of CPU time
 
 Campaigns (crash, chaos, operations, scrub, crowds, growth, tiered, differ, rolling, upgrade, exactly-once, smoke, scenarios, security,
 starvation, interop, files, mixed, move, zookeeper, mirror, import, console, registry, rest, systems, sql, conformance, sim, fuzz, release,
@@ -164,7 +165,7 @@ fn chore() -> Result<()> {
         ("bench", rest) => campaign::bench(rest),
         ("counts", rest) => campaign::counts(rest),
         ("sim", rest) => sim::sim(rest),
-        ("fuzz", rest) => campaign::fuzz(rest),
+        ("fuzz", rest) => fuzz::fuzz(rest),
         _ => bail!("no such chore: {}\n\n{HELP}", arguments.join(" ")),
     }
 }
