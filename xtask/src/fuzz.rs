@@ -1,18 +1,19 @@
 //! The fuzz campaign: runs each target in slices, up to a number of executions or an amount of CPU time.
 
 use crate::ledger::Ledger;
-use crate::run::{root, run};
+use crate::run::{output, root, run};
 use anyhow::{Context, Result, bail, ensure};
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::time::Instant;
 
 /// An amount of fuzzing. As a limit, whichever is reached first ends the run.
 #[derive(Clone, Copy, Debug)]
 struct Amount {
     runs: u64,
-    /// CPU time, so that a busy machine does not shorten a campaign.
+    /// A campaign counts CPU time, so that a busy machine does not shorten it. A slice is limited by wall time.
     seconds: u64,
 }
 
@@ -49,7 +50,7 @@ pub(crate) fn fuzz(arguments: &[String]) -> Result<()> {
     }
     let ledger = Ledger::open("fuzz")?;
     let targets = if chosen.is_empty() { &all } else { &chosen };
-    if !root().join("fuzz/corpus/request").exists() && !targets.iter().all(|it| own_seeds(it).exists()) {
+    if !targets.iter().all(|it| own_seeds(it).exists()) {
         run(nightly("run --quiet --bin seeds").current_dir(root().join("fuzz")))?;
     }
     targets
@@ -64,21 +65,39 @@ fn fuzz_target(ledger: &Ledger, target: &str, limit: Amount) -> Result<()> {
         seconds: ledger.total(&time),
     };
     let figures = |done: Amount| format!("{} executions in {} s of CPU time", done.runs, done.seconds);
-    // The build is not part of the time.
-    run(&mut cargo_fuzz("build", target))?;
+    // A private binary, so that neither a later build nor its code is credited to this commit.
+    let directory = tempfile::tempdir()?;
+    let binary = directory.path().join(target);
+    fs::copy(build(target)?, &binary)?;
+    let found = |done: Amount, error: anyhow::Error| {
+        ledger.note(target, false, &figures(done))?;
+        Err(error.context(format!("{target} failed: see fuzz/artifacts/{target}")))
+    };
+    let findings = files(&subdirectory("artifacts", target)?)?;
+    if !findings.is_empty()
+        && let Err(error) = run(fuzzer(&binary, target)?.args(findings))
+    {
+        return found(done, error);
+    }
     while let Some(slice) = next_slice(done, limit) {
-        let result = measure(&mut slice_command(target, slice, done.runs)?);
-        if result.is_err() {
-            ledger.note(target, false, &figures(done))?;
-        }
-        let used = result.with_context(|| format!("{target} failed: see fuzz/artifacts/{target}"))?;
+        let used = match measure(&mut slice_command(&binary, target, slice, done.runs)?) {
+            Ok(used) => used,
+            Err(error) => return found(done, error),
+        };
+        ensure!(
+            used.runs > 0,
+            "{target} spent a whole slice on loading its corpus"
+        );
         ledger.note_progress(target, &used.runs.to_string())?;
         ledger.note_progress(&time, &used.seconds.to_string())?;
         done.runs += used.runs;
         done.seconds += used.seconds;
     }
     println!("{target}: {}, clean", figures(done));
-    ledger.note(target, true, &figures(done))
+    if done.runs > 0 {
+        ledger.note(target, true, &figures(done))?;
+    }
+    Ok(())
 }
 
 fn next_slice(done: Amount, limit: Amount) -> Option<Amount> {
@@ -89,36 +108,55 @@ fn next_slice(done: Amount, limit: Amount) -> Option<Amount> {
     })
 }
 
-/// Runs libFuzzer, passes on its log, and returns how much it did.
+/// Runs libFuzzer, passes on its log, and returns what it did. Loading the corpus does not count as executions.
 fn measure(fuzzer: &mut Command) -> Result<Amount> {
     const TICKS_PER_SECOND: u64 = 100;
-    let (before, mut runs) = (child_cpu_ticks()?, None);
+    let ticks = || child_cpu_ticks(&fs::read_to_string("/proc/self/stat").ok()?);
+    let (began, before) = (Instant::now(), ticks());
+    let (mut loaded, mut runs) = (0, None);
     let mut child = fuzzer.stderr(Stdio::piped()).spawn()?;
     for line in BufReader::new(child.stderr.take().context("no log")?).split(b'\n') {
         let line = String::from_utf8_lossy(&line?).into_owned();
         eprintln!("{line}");
-        if let Some(count) = line.strip_prefix("stat::number_of_executed_units:") {
-            runs = count.trim().parse().ok();
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [count, "INITED", ..] => loaded = count.trim_start_matches('#').parse().unwrap_or(loaded),
+            ["stat::number_of_executed_units:", count] => runs = count.parse::<u64>().ok(),
+            _ => {}
         }
     }
     let status = child.wait()?;
     ensure!(status.success(), "the fuzzer ended with {status}");
     Ok(Amount {
-        runs: runs.context("the fuzzer printed no statistics")?,
-        seconds: (child_cpu_ticks()? - before) / TICKS_PER_SECOND,
+        runs: runs
+            .context("the fuzzer printed no statistics")?
+            .saturating_sub(loaded),
+        seconds: match (before, ticks()) {
+            (Some(before), Some(after)) => (after - before) / TICKS_PER_SECOND,
+            // Only Linux has the file.
+            _ => began.elapsed().as_secs(),
+        },
     })
 }
 
-/// The user and system time of the descendants that have exited: fields 16 and 17.
-fn child_cpu_ticks() -> Result<u64> {
-    let stat = fs::read_to_string("/proc/self/stat").context("cannot read /proc/self/stat")?;
-    let (_, fields) = stat.rsplit_once(") ").context("malformed /proc/self/stat")?;
+/// The user and system time of the descendants that have exited: fields 16 and 17 of a `stat` file.
+fn child_cpu_ticks(stat: &str) -> Option<u64> {
+    let (_, fields) = stat.rsplit_once(") ")?;
     fields
         .split(' ')
         .skip(13)
         .take(2)
-        .map(|it| Ok(it.parse::<u64>()?))
+        .map(|it| it.parse::<u64>().ok())
         .sum()
+}
+
+fn subdirectory(kind: &str, target: &str) -> Result<PathBuf> {
+    let directory = root().join("fuzz").join(kind).join(target);
+    fs::create_dir_all(&directory)?;
+    Ok(directory)
+}
+
+fn files(directory: &Path) -> Result<Vec<PathBuf>> {
+    fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect()
 }
 
 /// The committed seeds, which the security targets have. `fuzz/seeds.rs` generates the others'.
@@ -141,17 +179,27 @@ fn all_targets() -> Result<Vec<String>> {
     Ok(targets)
 }
 
-fn cargo_fuzz(action: &str, target: &str) -> Command {
-    let mut command = nightly(&format!("fuzz {action} {target} --codegen-units 16 --sanitizer"));
+/// Builds a target and returns its binary.
+fn build(target: &str) -> Result<PathBuf> {
+    let version = output(&mut nightly("-vV"))?;
+    let host = version
+        .lines()
+        .find_map(|it| it.strip_prefix("host: "))
+        .context("cargo names no host")?;
+    let directory = root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or("fuzz/target".into()));
+    let mut command = nightly(&format!(
+        "fuzz build {target} --target {host} --codegen-units 16 --sanitizer"
+    ));
     command.arg(if is_safe_code(target) { "leak" } else { "address" });
     if target == "handlers" {
         command.args(["--features", "broker"]);
     }
-    command
+    run(command.arg("--target-dir").arg(&directory))?;
+    Ok(directory.join(host).join("release").join(target))
 }
 
-/// A slice fails on a panic, on more than 256 MiB, or on an input that takes five seconds.
-fn slice_command(target: &str, slice: Amount, seed: u64) -> Result<Command> {
+/// It fails on a panic, on more than 256 MiB, or on an input that takes five seconds.
+fn fuzzer(binary: &Path, target: &str) -> Result<Command> {
     // A node's threads free what another execution allocated, which would start a leak check after each. Hit counts vary
     // between executions of the handlers, and in the security targets they favor inputs with more rounds of hashing.
     let tuning: &[&str] = if is_safe_code(target) {
@@ -161,25 +209,41 @@ fn slice_command(target: &str, slice: Amount, seed: u64) -> Result<Command> {
     };
     // A store may ask for a second of hashing, which instrumentation multiplies.
     let timeout = if target == "stores" { 120 } else { 5 };
-    // New inputs go into the first directory.
-    let corpus = root().join("fuzz/corpus").join(target);
-    fs::create_dir_all(&corpus)?;
-    let mut command = cargo_fuzz("run", target);
+    let mut command = Command::new(binary);
     command
-        .arg(corpus)
-        .args(Some(own_seeds(target)).filter(|seeds| seeds.exists()))
         // The quarantine counts towards the memory limit, and allocation traces take a third of the time.
-        .env("ASAN_OPTIONS", "quarantine_size_mb=16:malloc_context_size=1")
+        .env(
+            "ASAN_OPTIONS",
+            "quarantine_size_mb=16:malloc_context_size=1:detect_odr_violation=0",
+        )
         .env("LSAN_OPTIONS", "malloc_context_size=1")
         .args([
-            "--",
             "-rss_limit_mb=256",
             "-malloc_limit_mb=256",
             "-print_final_stats=1",
         ])
         .args(tuning)
         .arg(format!("-timeout={timeout}"))
-        .arg(format!("-runs={}", slice.runs))
+        .arg(format!(
+            "-artifact_prefix={}/",
+            subdirectory("artifacts", target)?.display()
+        ));
+    Ok(command)
+}
+
+fn slice_command(binary: &Path, target: &str, slice: Amount, seed: u64) -> Result<Command> {
+    // New inputs go into the first directory.
+    let mut corpus = vec![subdirectory("corpus", target)?];
+    corpus.extend(Some(own_seeds(target)).filter(|seeds| seeds.exists()));
+    // `-runs` includes the corpus, and a leak check runs an input again.
+    let mut runs = slice.runs + 2;
+    for directory in &corpus {
+        runs += 2 * files(directory)?.len() as u64;
+    }
+    let mut command = fuzzer(binary, target)?;
+    command
+        .args(corpus)
+        .arg(format!("-runs={runs}"))
         .arg(format!("-max_total_time={}", slice.seconds))
         .arg(format!("-seed={}", seed % 1_000_000_007 + 1));
     Ok(command)
@@ -226,5 +290,12 @@ mod tests {
         assert_eq!(runs(report), Some(17));
         assert_eq!(runs(&format!("{report}; exit 1")), None);
         assert_eq!(runs("true"), None);
+        assert_eq!(runs(&format!("echo '#5 INITED cov: 9' >&2; {report}")), Some(12));
+    }
+
+    #[test]
+    fn cpu_time_is_that_of_the_children() {
+        let stat = "1 (a) b) S 4 5 6 7 8 9 10 11 12 13 14 15 1600 17 18";
+        assert_eq!(child_cpu_ticks(stat), Some(1617));
     }
 }
