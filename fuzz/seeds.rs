@@ -14,6 +14,27 @@ use wire::Message as _;
 use wire::api::ApiKey;
 use wire::header::RequestHeader;
 
+/// One for each request that `handlers` generates. A final 255 repeats an existing topic, partition or group.
+const SCRIPTS: [&[u8]; 8] = [
+    &[1, 0, 4, 1, 0, 255],
+    &[1, 1, 195, 1, 0, 0, 255],
+    &[1, 2, 0, 1, 2, 0, 255],
+    &[1, 3, 4, 1, 2, 255],
+    &[1, 4, 4, 1, 2, 255],
+    &[1, 5, 4, 1, 0, 0, 0, 255],
+    &[1, 6, 4, 1, 0, 1, 0, 0, 2, 1, 1, 2, 2],
+    &[1, 7, 3, 2, 100],
+];
+
+/// An offset checkpoint, a leader epoch checkpoint, `partition.metadata`, and both versions of `meta.properties`.
+const FILES: [&str; 5] = [
+    "0\n2\nt 0 5\nu 1 7\n",
+    "0\n2\n0 0\n3 10\n",
+    "version: 0\ntopic_id: BwcHBwcHBwcHBwcHBwcHBw",
+    "version=0\ncluster.id=fuzz\nbroker.id=1\n",
+    "#\nversion=1\ncluster.id=fuzz\nnode.id=1\ndirectory.id=BwcHBwcHBwcHBwcHBwcHBw\n",
+];
+
 /// Where a seed goes.
 struct Seed {
     target: &'static str,
@@ -27,7 +48,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     for line in fs::read_to_string(vectors.join("wire.jsonl"))?.lines() {
         let vector = serde_json::from_str(line)?;
         let message = message_seed(&vector);
-        seeds.extend(message.iter().filter(|seed| seed.target == "request").map(handlers_seed));
+        seeds.extend(message.iter().filter(|seed| seed.target == "request").flat_map(handlers_seeds));
         seeds.extend(message);
         seeds.extend(internal_seed(&vector));
         seeds.extend(image_seed(&vector));
@@ -37,9 +58,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         seeds.push(Seed { target: "records", bytes: unhex(&vector["hex"]) });
     }
     seeds.extend(journal_seeds());
-    // Lists of one thing, very often, for each kind of request that the target makes up.
-    let often = |kind: u8| Seed { target: "handlers", bytes: vec![1, kind, 4, 2, 0, 255, 2, 255, 1, 1, 255, 3, 255] };
-    seeds.extend((0..8).map(often));
+    seeds.extend(SCRIPTS.map(|script| Seed { target: "handlers", bytes: script.to_vec() }));
+    seeds.extend(FILES.map(|text| Seed { target: "files", bytes: text.into() }));
     for (number, seed) in seeds.iter().enumerate() {
         let folder: PathBuf = fuzz.join("corpus").join(seed.target);
         fs::create_dir_all(&folder)?;
@@ -76,9 +96,9 @@ fn message_seed(vector: &Value) -> Option<Seed> {
     name.ends_with("Value").then(|| Seed { target: "log_records", bytes: [&prefix[..], &body].concat() })
 }
 
-/// The same request for the handlers, behind the byte that says so.
-fn handlers_seed(request: &Seed) -> Seed {
-    Seed { target: "handlers", bytes: [&[0], &request.bytes[..]].concat() }
+/// The same request from a user, on the broker listener and on the controller listener.
+fn handlers_seeds(request: &Seed) -> [Seed; 2] {
+    [2, 4].map(|kind| Seed { target: "handlers", bytes: [&[kind], &request.bytes[..]].concat() })
 }
 
 fn internal_seed(vector: &Value) -> Option<Seed> {
@@ -107,8 +127,17 @@ fn image_seed(vector: &Value) -> Option<Seed> {
 /// Scripts of the journal's target: rounds of two partitions, one to three entries each, checkpoints and deletions
 /// between them; then a change to one of the files.
 fn journal_seeds() -> impl Iterator<Item = Seed> {
-    let changes: [&[u8]; 6] =
-        [&[], &[0, 0, 0, 70, 3, 1, 2, 3], &[1, 1, 16, 9, 0], &[3, 0, 32, 0, 5], &[4, 0, 16, 80, 0], &[5, 0, 0, 0, 9, 70]];
+    let changes: [&[u8]; 9] = [
+        &[],
+        &[0, 0, 0, 70, 3, 1, 2, 3],
+        &[1, 1, 16, 9, 0],
+        &[3, 0, 32, 0, 5],
+        &[4, 0, 16, 80, 0],
+        &[4, 2, 2, 20, 0],
+        &[5, 0, 16, 0, 9, 70],
+        &[6, 2, 2, 0, 3, 255, 255, 255, 255, 255, 255, 255, 255],
+        &[7, 0, 0, 0, 0],
+    ];
     (0..48).map(move |number: u8| {
         let mut bytes = vec![number * 4 + 1];
         for round in 0..number % 16 {
@@ -119,7 +148,7 @@ fn journal_seeds() -> impl Iterator<Item = Seed> {
             }
         }
         bytes.push(0);
-        bytes.extend(changes[usize::from(number % 6)]);
+        bytes.extend(changes[usize::from(number % 9)]);
         Seed { target: "journal", bytes }
     })
 }

@@ -27,6 +27,8 @@ fuzz_target!(|data: &[u8]| {
     }
     let _ = parse_epochs(data);
     let _ = decode_snapshot(data);
+    // No mutation finds a checksum.
+    let _ = decode_snapshot(&[&[0, 1], &crc32c::crc32c(data).to_be_bytes()[..], data].concat());
     let _ = decode_transactions(data);
     assert!(decode_offset_index(data).is_sorted_by_key(|entry| entry.relative_offset));
     assert!(decode_time_index(data).is_sorted_by_key(|entry| entry.timestamp));

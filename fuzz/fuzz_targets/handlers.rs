@@ -1,7 +1,7 @@
 //! Whole handlers on a small node in memory, every served API at every version: none panics, and an answer is as large
 //! as its request and what the node has give reason for. The campaign's limit of memory holds for what it takes to make.
 //!
-//! The first byte chooses: a frame as it is, or a list that names few things many times.
+//! The first byte chooses the connection, and a frame as it is or a list that names few things many times.
 //!
 //! What has to wait is not waited for: it stays, as on a busy connection, and is looked at after each request that
 //! follows, until there is an answer or too many stay. So requests meet that one alone would never meet: a produce the
@@ -73,8 +73,8 @@ impl World {
         let given = [
             ("process.roles", "broker,controller"),
             ("node.id", "1"),
-            ("controller.listener.names", "C"),
-            ("listeners", "PLAINTEXT://127.0.0.1:9092,C://127.0.0.1:9093"),
+            ("controller.listener.names", "CONTROLLER"),
+            ("listeners", "PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093"),
             ("log.dirs", "/data"),
             ("offsets.topic.num.partitions", "2"),
             ("offsets.topic.replication.factor", "1"),
@@ -82,6 +82,9 @@ impl World {
             ("share.coordinator.state.topic.replication.factor", "1"),
             ("transaction.state.log.replication.factor", "1"),
             ("transaction.state.log.min.isr", "1"),
+            ("authorizer.class.name", "org.apache.kafka.metadata.authorizer.StandardAuthorizer"),
+            ("allow.everyone.if.no.acl.found", "true"),
+            ("delegation.token.secret.key", "secret"),
             ("group.initial.rebalance.delay.ms", "0"),
         ];
         let owned = |(name, value): (&str, &str)| (name.to_owned(), value.to_owned());
@@ -98,7 +101,8 @@ impl World {
             ..CreatableTopic::default()
         };
         let topics = vec![topic("t"), topic("u")];
-        world.fill(7, &CreateTopicsRequest { topics, timeout_ms: 10_000, ..CreateTopicsRequest::default() });
+        let created = world.fill(7, &CreateTopicsRequest { topics, ..CreateTopicsRequest::default() });
+        assert!(created.topics.iter().all(|it| it.error_code == 0), "{created:?}");
         world.fill(3, &FindCoordinatorRequest { key: "g".into(), ..FindCoordinatorRequest::default() });
         let partition = |partition_index| OffsetCommitRequestPartition {
             partition_index,
@@ -113,7 +117,7 @@ impl World {
                 partitions: (0..3).map(partition).collect(),
                 ..OffsetCommitRequestTopic::default()
             }];
-            world.fill(
+            let committed = world.fill(
                 8,
                 &OffsetCommitRequest {
                     group_id: group_id.into(),
@@ -122,19 +126,26 @@ impl World {
                     ..OffsetCommitRequest::default()
                 },
             );
+            assert_eq!(committed.topics[0].partitions[0].error_code, 0);
         }
         world
     }
 
-    fn fill<R: Request>(&self, version: i16, request: &R) {
+    fn fill<R: Request>(&self, version: i16, request: &R) -> R::Response {
         let frame = frame(version, request).expect("a request");
-        assert!(matches!(self.node.serve(frame).within(Duration::from_secs(4)), Served::Answer(_)));
+        let Served::Answer(response) = self.node.serve(frame).within(Duration::from_secs(4)) else {
+            panic!("no response to {:?}", R::API_KEY)
+        };
+        let [Segment::Bytes(response)] = &response[..] else { panic!("a small response is one segment") };
+        // Skips the length and a flexible header.
+        R::Response::decode_all(response.slice(9..), version).expect("a response")
     }
 
-    fn ask(&mut self, request: Bytes) {
+    fn ask(&mut self, connection: u8, request: Bytes) {
         let patience = if self.requests == 0 { PATIENCE } else { Duration::ZERO };
         self.requests += 1;
-        self.waiting.push_back((request.len(), self.node.serve(request)));
+        let serve = [InProcess::serve, InProcess::serve_user, InProcess::serve_controller][usize::from(connection % 3)];
+        self.waiting.push_back((request.len(), serve(&self.node, request)));
         for _ in 0..self.waiting.len() {
             let Some((length, served)) = self.waiting.pop_front() else { break };
             match served.within(patience) {
@@ -365,6 +376,6 @@ fuzz_target!(|data: &[u8]| {
             drop(old.waiting);
             old.node.stop();
         }
-        world.get_or_insert_with(World::new).ask(request);
+        world.get_or_insert_with(World::new).ask(kind / 2, request);
     });
 });

@@ -30,16 +30,16 @@ fuzz_target!(|data: &[u8]| {
             image = next;
         }
     }
-    // What the levels in force have no record versions for is not in a snapshot: that is Kafka's rule, too.
-    let level = image.features.metadata_version();
-    if level.is_some_and(|level| level < 30) {
-        return;
-    }
     let mut bytes = Vec::new();
     let written = write_image(&image, Vec::new(), 0, &mut |piece| {
         bytes.extend_from_slice(&piece);
         Ok::<(), WriteError>(())
     });
+    // What the levels in force have no record versions for is not in a snapshot: that is Kafka's rule, too.
+    let level = image.features.metadata_version();
+    if level.is_some_and(|level| level < 30) {
+        return;
+    }
     written.expect("an image that was read can be written");
     let (again, _) = read_image(&bytes.into(), SnapshotId::at(image.position)).expect("what was written can be read");
     // Not a number equals nothing, not even itself.

@@ -22,7 +22,18 @@ const PAGE: u64 = 4096;
 /// A file of a few rounds.
 const BYTES: u64 = 4 * PAGE;
 const DIR: &str = "/data";
-const FILES: [&str; 3] = ["gracchus-journal-a", "gracchus-journal-b", "gracchus-journal-kept"];
+/// The writer creates the first three.
+const FILES: [&str; 7] = [
+    "gracchus-journal-a",
+    "gracchus-journal-b",
+    "gracchus-journal",
+    "gracchus-journal-kept",
+    "gracchus-journal-0",
+    "gracchus-journal-1",
+    storage::JOURNAL_WITNESS,
+];
+/// Where the first release's two files are in [`FILES`].
+const LEGACY: usize = 4;
 const OPERATIONS_MAX: usize = 24;
 const CHANGES_MAX: usize = 6;
 
@@ -185,8 +196,8 @@ fn read_all(log: &Log) -> Vec<u8> {
 }
 
 /// The files of the journal as they are.
-fn contents(disk: &SimDisk) -> [Vec<u8>; 2] {
-    [0, 1].map(|file| disk.read(&path(file)).expect("the writer has made it"))
+fn contents(disk: &SimDisk) -> [Vec<u8>; 3] {
+    [0, 1, 2].map(|file| disk.read(&path(file)).expect("the writer has made it"))
 }
 
 /// Which entries are there, with their file.
@@ -205,12 +216,12 @@ fn entries(disk: &SimDisk) -> Vec<(usize, u64, u64, JournalHead)> {
 
 /// Something happens to a file. Whether a stranger has made it look sound again.
 fn change(disk: &SimDisk, script: &mut Script<'_>) -> Option<bool> {
-    let (operation, target) = (script.byte()?, usize::from(script.byte()? % 2));
+    let (operation, target) = (script.byte()?, usize::from(script.byte()? % 3));
     let file = disk.open(&path(target)).expect("the writer has made it");
     let position = script.position()?;
     let length = usize::from(script.byte()?);
     let write = |bytes: &[u8], position| file.write_all_at(&[IoSlice::new(bytes)], position).expect("the disk is fine");
-    match operation % 6 {
+    match operation % 8 {
         0 => write(&script.bytes(length % 32), position),
         1 => file.set_len(position).expect("the disk is fine"),
         2 => write(&vec![0; length * 32], position),
@@ -221,6 +232,23 @@ fn change(disk: &SimDisk, script: &mut Script<'_>) -> Option<bool> {
             write(page, position / PAGE * PAGE);
         }
         4 => disk.flip_bit(&path(target), position, operation).unwrap_or_default(),
+        6 => {
+            let (start, mut mark) = (position / 512 % 4 * 512, [0; 48]);
+            file.read_exact_at(&mut mark, start).ok()?;
+            let number = script.bytes(8);
+            mark[8 + length % 5 * 8..][..number.len()].copy_from_slice(&number);
+            let checksum = crc32c::crc32c(&mark[8..]);
+            mark[4..8].copy_from_slice(&checksum.to_be_bytes());
+            write(&mark, start);
+            return Some(true);
+        }
+        7 => {
+            // The first release's format is today's without the page of marks.
+            let content = disk.read(&path(target)).expect("the writer has made it");
+            disk.write(&path(LEGACY + target % 2), content.get(PAGE as usize..)?).expect("the disk is fine");
+            file.set_len(PAGE - 1).expect("the disk is fine");
+            return Some(true);
+        }
         _ => {
             let mut content = disk.read(&path(target)).expect("the writer has made it");
             let entry = content.get_mut(usize::try_from(position / PAGE * PAGE).ok()?..)?;
@@ -237,6 +265,13 @@ fn change(disk: &SimDisk, script: &mut Script<'_>) -> Option<bool> {
     Some(false)
 }
 
+/// As a node does after a crash.
+fn read_journal(disk: &SimDisk) -> JournalContent {
+    let mut content = JournalContent::read(disk, Path::new(DIR)).expect("the disk is fine");
+    content.read_legacy(disk, Path::new(DIR), Shutdown::Unclean).expect("the disk is fine");
+    content
+}
+
 fn open(disk: &SimDisk, key: &JournalKey, content: &JournalContent) -> Option<(Log, RecoveryReport)> {
     let checkpoint =
         LogCheckpoint { recovery_point: Offset(0), log_start_offset: Offset(0), compacted_upto: Offset(0), shutdown: Shutdown::Unclean };
@@ -248,7 +283,7 @@ fn finish(disk: &SimDisk, content: JournalContent, kept: &JournalKey) {
     let kept = BTreeSet::from([kept.clone()]);
     let keys: Vec<_> = content.keys().filter(|key| kept.contains(key)).cloned().collect();
     content.finish(disk, Path::new(DIR), &kept, Replayed::InPart).expect("the disk is fine");
-    let again = JournalContent::read(disk, Path::new(DIR)).expect("the disk is fine");
+    let again = read_journal(disk);
     assert_eq!(again.keys().cloned().collect::<Vec<_>>(), keys);
     assert_eq!(again.damage(), [""; 0]);
     again.finish(disk, Path::new(DIR), &BTreeSet::new(), Replayed::Whole).expect("the disk is fine");
@@ -264,7 +299,7 @@ fn read_anything(seed: u64, script: &mut Script<'_>) {
         let bytes = script.bytes(usize::try_from(length).unwrap_or(0));
         disk.write(&path(file), &bytes).expect("the disk is fine");
     }
-    let content = JournalContent::read(&disk, Path::new(DIR)).expect("the disk is fine");
+    let content = read_journal(&disk);
     if let Some((log, _)) = open(&disk, &key(0), &content) {
         read_all(&log);
     }
@@ -291,8 +326,10 @@ fn read_damaged(seed: u64, script: &mut Script<'_>) {
         is_forged |= forged;
     }
     let after = contents(&disk);
-    let content = JournalContent::read(&disk, Path::new(DIR)).expect("the disk is fine");
-    if before == after {
+    let content = read_journal(&disk);
+    // A journal that says so was replayed and is being removed.
+    is_forged |= after[2].starts_with(b"closed\n");
+    if before == after && !is_forged {
         assert_eq!(content.damage(), [""; 0], "a cut round is no damage");
     }
     for (key, expected) in &expected {

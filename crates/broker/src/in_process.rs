@@ -19,41 +19,76 @@ use wire::Segment;
 use crate::broker::{Parts, start_parts};
 use crate::start_error::StartError;
 
-/// The node, with one connection that never ends.
+/// The node, with connections that never end.
 pub struct InProcess {
     parts: Parts,
+    own: Connection,
+    user: Connection,
+    controller: Connection,
+}
+
+struct Connection {
     service: ApiService,
-    connection: Arc<ConnectionInfo>,
+    info: Arc<ConnectionInfo>,
+}
+
+impl Connection {
+    fn new(parts: &Parts, id: u64, used_by: ListenerUse, proof: Proof) -> Connection {
+        let address = SocketAddr::from(([127, 0, 0, 1], 9092));
+        let name = if used_by == ListenerUse::Broker {
+            "PLAINTEXT"
+        } else {
+            "CONTROLLER"
+        };
+        let listener = ListenerInfo {
+            name: name.to_owned(),
+            used_by,
+            protocol: security::SecurityProtocol::Plaintext,
+            address,
+        };
+        Connection {
+            service: ApiService::new(parts.node.clone(), APIS, used_by),
+            info: Arc::new(ConnectionInfo {
+                proof,
+                ..ConnectionInfo::new(id, address, Arc::new(listener))
+            }),
+        }
+    }
+
+    fn serve(&self, frame: Bytes) -> Served {
+        let outcome = match self.service.parse(frame) {
+            Ok(request) => self.service.run(request, &self.info),
+            Err(outcome) => outcome,
+        };
+        Served::of(outcome)
+    }
 }
 
 impl InProcess {
     /// Starts a node on a disk that was formatted for it.
     pub fn start(disk: Arc<dyn Disk>, config: NodeConfig) -> Result<InProcess, StartError> {
-        let address = SocketAddr::from(([127, 0, 0, 1], 9092));
-        let listener = ListenerInfo {
-            name: "PLAINTEXT".to_owned(),
-            used_by: ListenerUse::Broker,
-            protocol: security::SecurityProtocol::Plaintext,
-            address,
-        };
         let parts = start_parts(disk, Arc::new(config), &[])?;
         Ok(InProcess {
-            service: ApiService::new(parts.node.clone(), APIS, ListenerUse::Broker),
+            own: Connection::new(&parts, 1, ListenerUse::Broker, Proof::ThisNode),
+            user: Connection::new(&parts, 2, ListenerUse::Broker, Proof::Own),
+            controller: Connection::new(&parts, 3, ListenerUse::Controller, Proof::Own),
             parts,
-            connection: Arc::new(ConnectionInfo {
-                proof: Proof::ThisNode,
-                ..ConnectionInfo::new(1, address, Arc::new(listener))
-            }),
         })
     }
 
     /// Serves a frame, its length field not included, until it is answered or has to wait.
     pub fn serve(&self, frame: Bytes) -> Served {
-        let outcome = match self.service.parse(frame) {
-            Ok(request) => self.service.run(request, &self.connection),
-            Err(outcome) => outcome,
-        };
-        Served::of(outcome)
+        self.own.serve(frame)
+    }
+
+    /// Like [`Self::serve`], but for an authenticated user: ACLs apply, and delegation tokens are allowed.
+    pub fn serve_user(&self, frame: Bytes) -> Served {
+        self.user.serve(frame)
+    }
+
+    /// Like [`Self::serve_user`], on the controller listener.
+    pub fn serve_controller(&self, frame: Bytes) -> Served {
+        self.controller.serve(frame)
     }
 
     /// Stops in order.
@@ -164,6 +199,13 @@ mod tests {
         ));
         assert!(node.parts.node.metadata.image().topics.by_name("made").is_some());
         assert!(matches!(node.serve(Bytes::from_static(b"?")), Served::Nothing));
+        // ControllerRegistration, version 0, with empty fields.
+        let registration = Bytes::from([&[0, 70][..], &[0; 30], &[1, 1, 0]].concat());
+        assert!(matches!(node.serve_user(registration.clone()), Served::Nothing));
+        let response = node
+            .serve_controller(registration)
+            .within(Duration::from_secs(20));
+        assert!(matches!(response, Served::Answer(_)));
         node.stop();
     }
 }
