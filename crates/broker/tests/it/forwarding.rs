@@ -1,12 +1,12 @@
 //! Admin requests that are in flight while the active controller resigns.
 
 use testkit::{Client, wait_until};
-use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::describe_quorum::{
     DescribeQuorumRequest, DescribeQuorumRequestPartitionData, DescribeQuorumRequestTopicData,
 };
 
 use super::configs::{alter, create};
+use super::rights::try_create;
 use super::support::Node;
 
 const TOPIC_RESOURCE: i8 = 2;
@@ -24,17 +24,8 @@ fn leads_quorum(node: &Node) -> bool {
 }
 
 fn create_at_least_once(client: &mut Client, name: &str) {
-    let request = CreateTopicsRequest {
-        topics: vec![CreatableTopic {
-            name: name.into(),
-            num_partitions: 1,
-            replication_factor: 1,
-            ..CreatableTopic::default()
-        }],
-        ..CreateTopicsRequest::default()
-    };
     // The next controller may commit the first attempt.
-    let code = client.call(7, &request).topics[0].error_code;
+    let code = try_create(client, name).error_code;
     let expected = [0, model::ErrorCode::TopicAlreadyExists.code()];
     assert!(expected.contains(&code), "{name}: error {code}");
 }

@@ -114,7 +114,7 @@ impl Stage {
     }
 }
 
-pub(crate) fn create(client: &mut Client, name: &str) -> CreatableTopicResult {
+pub(crate) fn try_create(client: &mut Client, name: &str) -> CreatableTopicResult {
     let request = CreateTopicsRequest {
         topics: vec![CreatableTopic {
             name: name.into(),
@@ -125,7 +125,11 @@ pub(crate) fn create(client: &mut Client, name: &str) -> CreatableTopicResult {
         timeout_ms: 60_000,
         ..CreateTopicsRequest::default()
     };
-    let made = client.call(7, &request).topics.remove(0);
+    client.call(7, &request).topics.remove(0)
+}
+
+pub(crate) fn create(client: &mut Client, name: &str) -> CreatableTopicResult {
+    let made = try_create(client, name);
     assert_eq!(made.error_code, 0);
     made
 }
