@@ -15,9 +15,6 @@ const DEAD_COORDINATOR: [&str; 2] = [
     "unable to join group session: broker closed the connection",
 ];
 
-/// librdkafka counts a restarted broker as down until it next connects to one, on Apache Kafka too.
-const ALL_BROKERS_DOWN: &str = "KafkaError{code=_ALL_BROKERS_DOWN";
-
 /// librdkafka waits up to ten seconds before it connects again to a broker that was down (`reconnect.backoff.max.ms`).
 const READS_RESUME_MAX: Duration = Duration::from_secs(15);
 
@@ -26,8 +23,13 @@ pub(super) struct Load(Vec<(Client, usize)>);
 
 /// Whether a library only says that a node is dead, which no cluster can spare it where one is killed.
 pub(super) fn tells_of_a_kill(broken: &Broken) -> bool {
-    let mut notices = DEAD_COORDINATOR.iter().chain([&ALL_BROKERS_DOWN]);
-    broken.anomaly == Anomaly::Error && notices.any(|it| broken.what.contains(it))
+    broken.anomaly == Anomaly::Error && DEAD_COORDINATOR.iter().any(|it| broken.what.contains(it))
+}
+
+/// librdkafka counts a restarted broker as down until it next connects to one. So it can report all brokers down after
+/// they stopped in turn, on Apache Kafka too.
+pub(super) fn is_all_brokers_down(broken: &Broken) -> bool {
+    broken.anomaly == Anomaly::Error && broken.what.contains("KafkaError{code=_ALL_BROKERS_DOWN")
 }
 
 /// The 99th percentile of the time from sending to acknowledgement, in milliseconds.
