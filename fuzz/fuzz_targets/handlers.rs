@@ -27,6 +27,7 @@ use wire::messages::create_partitions::CreatePartitionsRequest;
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::describe_configs::{DescribeConfigsRequest, DescribeConfigsResource};
 use wire::messages::describe_groups::DescribeGroupsRequest;
+use wire::messages::envelope::EnvelopeRequest;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use wire::messages::find_coordinator::FindCoordinatorRequest;
 use wire::messages::join_group::{JoinGroupRequest, JoinGroupRequestProtocol};
@@ -358,6 +359,9 @@ fn makes_many(frame: &Bytes) -> bool {
         }),
         ApiKey::CreatePartitions => CreatePartitionsRequest::decode(&mut reader, version)
             .is_ok_and(|request| request.topics.iter().any(|topic| topic.count > PARTITIONS_MAX)),
+        ApiKey::Envelope => {
+            EnvelopeRequest::decode(&mut reader, version).is_ok_and(|request| makes_many(&request.request_data))
+        }
         _ => false,
     }
 }

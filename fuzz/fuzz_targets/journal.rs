@@ -221,12 +221,12 @@ fn change(disk: &SimDisk, script: &mut Script<'_>) -> Option<bool> {
     let position = script.position()?;
     let length = usize::from(script.byte()?);
     let write = |bytes: &[u8], position| file.write_all_at(&[IoSlice::new(bytes)], position).expect("the disk is fine");
-    match operation % 8 {
+    match operation % 7 {
         0 => write(&script.bytes(length % 32), position),
         1 => file.set_len(position).expect("the disk is fine"),
         2 => write(&vec![0; length * 32], position),
         3 => {
-            let source = disk.read(&path(length)).unwrap_or_default();
+            let source = disk.read(&path(length % 3)).unwrap_or_default();
             let pages = source.chunks_exact(PAGE as usize);
             let page = pages.skip(length / 4 % 4).next()?;
             write(page, position / PAGE * PAGE);
@@ -240,13 +240,6 @@ fn change(disk: &SimDisk, script: &mut Script<'_>) -> Option<bool> {
             let checksum = crc32c::crc32c(&mark[8..]);
             mark[4..8].copy_from_slice(&checksum.to_be_bytes());
             write(&mark, start);
-            return Some(true);
-        }
-        7 => {
-            // The first release's format is today's without the page of marks.
-            let content = disk.read(&path(target)).expect("the writer has made it");
-            disk.write(&path(LEGACY + target % 2), content.get(PAGE as usize..)?).expect("the disk is fine");
-            file.set_len(PAGE - 1).expect("the disk is fine");
             return Some(true);
         }
         _ => {
@@ -263,6 +256,15 @@ fn change(disk: &SimDisk, script: &mut Script<'_>) -> Option<bool> {
         }
     }
     Some(false)
+}
+
+/// The first release's format is today's without the marks.
+fn convert_to_legacy(disk: &SimDisk) {
+    let contents = contents(disk);
+    Journal::remove(disk, Path::new(DIR)).expect("the disk is fine");
+    for (file, content) in contents.iter().take(2).enumerate() {
+        disk.write(&path(LEGACY + file), content.get(PAGE as usize..).unwrap_or_default()).expect("the disk is fine");
+    }
 }
 
 /// As a node does after a crash.
@@ -298,6 +300,9 @@ fn read_anything(seed: u64, script: &mut Script<'_>) {
         let length = script.position().unwrap_or(0);
         let bytes = script.bytes(usize::try_from(length).unwrap_or(0));
         disk.write(&path(file), &bytes).expect("the disk is fine");
+        if length == 0 {
+            disk.remove_file(&path(file)).expect("the disk is fine");
+        }
     }
     let content = read_journal(&disk);
     if let Some((log, _)) = open(&disk, &key(0), &content) {
@@ -326,10 +331,14 @@ fn read_damaged(seed: u64, script: &mut Script<'_>) {
         is_forged |= forged;
     }
     let after = contents(&disk);
+    let is_legacy = seed % 4 == 3;
+    if is_legacy {
+        convert_to_legacy(&disk);
+    }
     let content = read_journal(&disk);
     // A journal that says so was replayed and is being removed.
-    is_forged |= after[2].starts_with(b"closed\n");
-    if before == after && !is_forged {
+    let is_closed = after[2].starts_with(b"closed\n");
+    if before == after {
         assert_eq!(content.damage(), [""; 0], "a cut round is no damage");
     }
     for (key, expected) in &expected {
@@ -344,6 +353,10 @@ fn read_damaged(seed: u64, script: &mut Script<'_>) {
             continue;
         }
         assert_ne!(before, after, "{key:?} ends at {end}, not at {}: {report:?}", expected.acknowledged);
+        // Without marks, some losses look like a file that was never written.
+        if is_closed || is_legacy {
+            continue;
+        }
         let range = |position: u64, size: u64| position as usize..(position + size) as usize;
         let is_intact = |file: usize, range: std::ops::Range<usize>| before[file].get(range.clone()) == after[file].get(range);
         let lost = known.iter().rfind(|(.., head)| head.key == *key && head.base_offset <= end);

@@ -48,17 +48,16 @@ pub(crate) fn fuzz(arguments: &[String]) -> Result<()> {
     if let Some(unknown) = chosen.iter().find(|target| !all.contains(target)) {
         bail!("no fuzz target {unknown}; there are {}", all.join(", "));
     }
-    let ledger = Ledger::open("fuzz")?;
     let targets = if chosen.is_empty() { &all } else { &chosen };
     if !targets.iter().all(|it| own_seeds(it).exists()) {
         run(nightly("run --quiet --bin seeds").current_dir(root().join("fuzz")))?;
     }
-    targets
-        .iter()
-        .try_for_each(|target| fuzz_target(&ledger, target, limit))
+    targets.iter().try_for_each(|target| fuzz_target(target, limit))
 }
 
-fn fuzz_target(ledger: &Ledger, target: &str, limit: Amount) -> Result<()> {
+fn fuzz_target(target: &str, limit: Amount) -> Result<()> {
+    // The tree may have changed while the previous target ran.
+    let ledger = Ledger::open("fuzz")?;
     let time = format!("{target} seconds");
     let mut done = Amount {
         runs: ledger.total(target),
