@@ -31,6 +31,13 @@ pub struct Attempt {
     pub guard: Guard,
 }
 
+impl Attempt {
+    /// Whether it began on this replica, and not on an earlier one of the same name.
+    pub fn is_for(&self, partition: &HostedPartition) -> bool {
+        std::ptr::eq(&*self.partition, partition)
+    }
+}
+
 impl Drop for Attempt {
     fn drop(&mut self) {
         self.partition

@@ -103,6 +103,15 @@ pub(super) fn produce(guide: Guide, request: Request) -> Reply<Response> {
     append(guide, request, Answers::NONE)
 }
 
+/// Runs `meanwhile` while a coordinator confirms every partition that it is asked about.
+#[cfg(test)]
+pub(super) fn produce_verified(guide: Guide, request: Request, meanwhile: impl FnOnce()) -> Reply<Response> {
+    let questions = Questions::of(&guide, &request);
+    meanwhile();
+    let answers = questions.map(|it| it.answered(std::iter::repeat(ErrorCode::None)));
+    append(guide, request, answers.unwrap_or(Answers::NONE))
+}
+
 fn append(guide: Guide, request: Request, enlisted: Answers) -> Reply<Response> {
     let Some(acks) = Acks::from_number(request.acks) else {
         return Reply::Now(refuse_allowed(&request, &guide, ErrorCode::InvalidRequiredAcks));
@@ -317,7 +326,7 @@ impl Append {
                     return answer;
                 }
                 // Held while they are appended: no marker comes between.
-                let admit = |producer| partition.admit(producer, self.enlisted.of(slot)?);
+                let admit = |producer| partition.admit(producer, self.enlisted.of(slot, partition)?);
                 let admitted = match transaction.map(admit) {
                     Some(Err(code)) => {
                         note_refused(partition, sequence);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use broker_replicas::{Attempt, Hosted, Verification};
+use broker_replicas::{Attempt, Hosted, HostedPartition, Verification};
 use coordinator::{ProducerIdentity, TransactionPartition};
 use model::acl::{Operation, Resource};
 use model::{ErrorCode, is_internal};
@@ -22,6 +22,9 @@ pub(super) const JOINING_VERSION: i16 = 12;
 /// The first version that knows TRANSACTION_ABORTABLE.
 const ABORTABLE_VERSION: i16 = 11;
 
+/// For a replica that appeared late, or replaced the one that was verified. The transaction is intact, so the producer retries.
+const UNVERIFIED: ErrorCode = ErrorCode::NotLeaderOrFollower;
+
 /// What a request's coordinator has said.
 pub(super) enum Answers {
     /// Of partitions, by their places in the request.
@@ -39,12 +42,13 @@ impl Answers {
         version < JOINING_VERSION && !node.running.verifies_transactions()
     }
 
-    pub(super) fn of(&self, place: usize) -> Result<Verification, ErrorCode> {
+    pub(super) fn of(&self, place: usize, partition: &HostedPartition) -> Result<Verification, ErrorCode> {
         let Answers::Given(answers) = self else {
             return Ok(Verification::Waived);
         };
         match answers.get(&place) {
-            Some(Ok(attempt)) => Ok(Verification::Confirmed(attempt.guard)),
+            Some(Ok(attempt)) if attempt.is_for(partition) => Ok(Verification::Confirmed(attempt.guard)),
+            Some(Ok(_)) => Err(UNVERIFIED),
             Some(Err(code)) => Err(*code),
             None => Ok(Verification::Unasked),
         }
@@ -58,6 +62,8 @@ pub(super) struct Questions {
     producer: ProducerIdentity,
     partitions: Vec<TransactionPartition>,
     places: Vec<(usize, Attempt)>,
+    /// The places that could not be written to. By the time of the append, they may be.
+    absent: Vec<usize>,
 }
 
 /// Whose transaction a batch belongs to, if any.
@@ -101,11 +107,6 @@ impl Questions {
             for data in &topic.partition_data {
                 let here = place;
                 place += 1;
-                let Some(Hosted::Online(partition)) =
-                    found.and_then(|found| found.partitions.get(&data.index))
-                else {
-                    continue;
-                };
                 let Some(producer) = producer_of(data) else {
                     continue;
                 };
@@ -115,7 +116,14 @@ impl Questions {
                     producer,
                     partitions: Vec::new(),
                     places: Vec::new(),
+                    absent: Vec::new(),
                 });
+                let Some(Hosted::Online(partition)) =
+                    found.and_then(|found| found.partitions.get(&data.index))
+                else {
+                    asked.absent.push(here);
+                    continue;
+                };
                 // A request has one producer; what another one sent along is refused for want of an answer.
                 if producer == asked.producer
                     && let Some(attempt) = partition.must_ask(producer)
@@ -126,10 +134,13 @@ impl Questions {
                 }
             }
         }
-        asked.filter(|asked| !asked.places.is_empty())
+        asked.filter(|asked| !asked.places.is_empty() || !asked.absent.is_empty())
     }
 
     pub(super) async fn ask(self, node: &Arc<Node>) -> Answers {
+        if self.places.is_empty() {
+            return self.answered([]);
+        }
         let enlisted = match self.version >= JOINING_VERSION {
             true => Enlisted::Now,
             false => Enlisted::Before,
@@ -137,13 +148,18 @@ impl Questions {
         let marked_in = self.places.iter().filter_map(|(_, it)| it.guard.marked_in).max();
         let codes = enlist(
             node,
-            self.id,
+            self.id.clone(),
             self.producer,
             &self.partitions,
             enlisted,
             marked_in,
         )
         .await;
+        self.answered(codes)
+    }
+
+    /// Takes the coordinator's code for each partition that it was asked about.
+    pub(super) fn answered(self, codes: impl IntoIterator<Item = ErrorCode>) -> Answers {
         let answers = self
             .places
             .into_iter()
@@ -155,7 +171,8 @@ impl Questions {
                 };
                 (place, answer)
             });
-        Answers::Given(answers.collect())
+        let absent = self.absent.into_iter().map(|place| (place, Err(UNVERIFIED)));
+        Answers::Given(answers.chain(absent).collect())
     }
 }
 

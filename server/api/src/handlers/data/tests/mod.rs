@@ -33,6 +33,7 @@ mod list_offsets;
 mod offset_for_leader_epoch;
 mod produce;
 mod schemas;
+mod verification;
 
 const NEWEST_PRODUCE: i16 = 12;
 const NEWEST_FETCH: i16 = 12;
