@@ -8,7 +8,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use broker_replicas::{Hosted, HostedPartition, NotedStarts, ProduceToken, Replicas, SlotEnd, Waits};
+use broker_replicas::{Hosted, HostedPartition, NotedStarts, ProduceToken, Replicas, SlotEnd, Topics, Waits};
 use metadata::Image;
 use model::acl::{Operation, Resource, ResourceType};
 use model::{ErrorCode, Offset, is_internal};
@@ -55,6 +55,8 @@ pub(crate) fn delete_records(
     rights: &Rights,
     request: &Request,
 ) -> Reply<Response> {
+    // One lookup for both phases: a topic that is recreated during the wait keeps its records.
+    let hosted = Arc::clone(&replicas.topics());
     let waits = Waits::default();
     let mut slots = 0..;
     for (name, partitions) in distinct(request) {
@@ -62,7 +64,7 @@ pub(crate) fn delete_records(
             continue;
         }
         for (asked, slot) in partitions.into_iter().zip(&mut slots) {
-            if let Ok(partition) = find(replicas, image, rights, name, asked.partition_index) {
+            if let Ok(partition) = find(&hosted, image, rights, name, asked.partition_index) {
                 partition.await_commit(Offset(asked.offset), || token(&waits, slot, &partition));
             }
         }
@@ -70,14 +72,14 @@ pub(crate) fn delete_records(
     let wait_ms = i64::from(request.timeout_ms).clamp(0, COMMIT_WAIT_MAX_MS);
     let mut committed = waits.pending().wait(replicas.timers(), steady_ms() + wait_ms);
     if committed.try_recv().is_ok() {
-        return delete_committed(replicas, image, rights, request);
+        return delete_committed(replicas, &hosted, image, rights, request);
     }
     let (replicas, image, request) = (replicas.clone(), image.clone(), request.clone());
     let rights = rights.clone();
     Reply::after(committed, Keeps::Turn, move |_| {
         drop(waits);
         Reply::Blocking(Box::new(move || {
-            delete_committed(&replicas, &image, &rights, &request)
+            delete_committed(&replicas, &hosted, &image, &rights, &request)
         }))
     })
 }
@@ -97,6 +99,7 @@ struct Asked {
 
 fn delete_committed(
     replicas: &Arc<Replicas>,
+    hosted: &Topics,
     image: &Image,
     rights: &Rights,
     request: &Request,
@@ -107,7 +110,7 @@ fn delete_committed(
     for (name, partitions) in &topics {
         for asked in partitions {
             let slot = all.len();
-            let deleted = find(replicas, image, rights, name, asked.partition_index)
+            let deleted = find(hosted, image, rights, name, asked.partition_index)
                 .and_then(|partition| delete(partition, asked, (&waits, slot)));
             all.push(match deleted {
                 Ok((partition, low_watermark)) => Asked {
@@ -178,7 +181,7 @@ fn distinct(request: &Request) -> Vec<(&str, Vec<&DeleteRecordsPartition>)> {
 
 /// The partition, where this broker may lead it.
 fn find(
-    replicas: &Replicas,
+    topics: &Topics,
     image: &Image,
     rights: &Rights,
     topic: &str,
@@ -195,7 +198,6 @@ fn find(
     if is_internal(topic) {
         return Err(ErrorCode::InvalidTopicException);
     }
-    let topics = replicas.topics();
     let hosted = topics
         .by_name(topic)
         .and_then(|topic| topic.partitions.get(&index));

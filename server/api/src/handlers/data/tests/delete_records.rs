@@ -180,27 +180,53 @@ fn deleting_one_old_record_does_not_call_for_the_retention_of_the_others() {
     assert_eq!(start_of(&fixture), 1);
 }
 
-#[test]
-fn records_that_are_acknowledged_and_not_yet_committed_are_waited_for() {
-    let fixture = orders(&[]);
+/// Acknowledges three records of `orders` that stay uncommitted until the partition is synced.
+fn write_uncommitted(fixture: &Fixture) -> Arc<broker_replicas::HostedPartition> {
     let partition = fixture.replicas().partition("orders", 0).unwrap();
     partition.never_sync();
     let written = request("orders", 0, Some(batch(3)), 1);
     only(answer(produce(fixture.replicas(), 9, written)));
-    let begin = |timeout_ms| {
-        let topics = vec![DeleteRecordsTopic {
-            name: "orders".into(),
-            partitions: vec![DeleteRecordsPartition {
-                partition_index: 0,
-                offset: 2,
-            }],
-        }];
-        let request = DeleteRecordsRequest { topics, timeout_ms };
-        delete_records(fixture.replicas(), &fixture.image, &Rights::all(), &request)
-    };
-    let told = |reply| outcome(&answer::<DeleteRecordsResponse>(reply).topics[0].partitions[0]);
-    assert_eq!(told(begin(1)), (ErrorCode::OffsetOutOfRange, -1));
-    let waiting = begin(60_000);
+    partition
+}
+
+fn begin_deleting_two(fixture: &Fixture, timeout_ms: i32) -> Reply<DeleteRecordsResponse> {
+    let topics = vec![DeleteRecordsTopic {
+        name: "orders".into(),
+        partitions: vec![DeleteRecordsPartition {
+            partition_index: 0,
+            offset: 2,
+        }],
+    }];
+    let request = DeleteRecordsRequest { topics, timeout_ms };
+    delete_records(fixture.replicas(), &fixture.image, &Rights::all(), &request)
+}
+
+fn finish(reply: Reply<DeleteRecordsResponse>) -> (ErrorCode, i64) {
+    outcome(&answer(reply).topics[0].partitions[0])
+}
+
+#[test]
+fn records_that_are_acknowledged_and_not_yet_committed_are_waited_for() {
+    let fixture = orders(&[]);
+    let partition = write_uncommitted(&fixture);
+    assert_eq!(
+        finish(begin_deleting_two(&fixture, 1)),
+        (ErrorCode::OffsetOutOfRange, -1)
+    );
+    let waiting = begin_deleting_two(&fixture, 60_000);
     broker_replicas::sync_now(&[partition]);
-    assert_eq!(told(waiting), (ErrorCode::None, 2));
+    assert_eq!(finish(waiting), (ErrorCode::None, 2));
+}
+
+#[test]
+fn a_waiting_request_deletes_nothing_from_a_recreated_topic() {
+    let mut fixture = Fixture::new();
+    let id = fixture.topic("orders", 1, &[]);
+    write_uncommitted(&fixture);
+    let waiting = begin_deleting_two(&fixture, 60_000);
+    fixture.delete_topic(id);
+    fixture.topic("orders", 1, &[]);
+    send(&fixture, batch(3));
+    assert_eq!(finish(waiting), (ErrorCode::NotLeaderOrFollower, -1));
+    assert_eq!(start_of(&fixture), 0);
 }
