@@ -185,9 +185,31 @@ fn told(error: ErrorCode, version: i16) -> ErrorCode {
         // Producers of every version send again after this one.
         ErrorCode::ConcurrentTransactions
         | ErrorCode::NetworkException
+        | ErrorCode::OperationNotAttempted
         | ErrorCode::CoordinatorLoadInProgress
         | ErrorCode::CoordinatorNotAvailable
         | ErrorCode::NotCoordinator => ErrorCode::NotEnoughReplicas,
         error => error,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A coordinator that does not know one topic of a request yet does not attempt the others.
+    #[test]
+    fn a_coordinator_with_stale_metadata_causes_only_retriable_errors() {
+        for code in [
+            ErrorCode::UnknownTopicOrPartition,
+            ErrorCode::OperationNotAttempted,
+        ] {
+            for version in 3..=13 {
+                assert!(
+                    told(code, version).is_retriable(),
+                    "{code:?} in version {version}"
+                );
+            }
+        }
     }
 }
