@@ -66,6 +66,8 @@ struct Choice<'a> {
     count: i64,
     /// Nothing is to be added, though there is room.
     is_closed: bool,
+    /// The lowest [`suspects_at_once`] of the chosen records.
+    suspects_max: Option<i64>,
 }
 
 impl Choice<'_> {
@@ -87,6 +89,19 @@ impl Choice<'_> {
             }
             _ => self.ranges.push(Acquired { offsets, deliveries }),
         }
+    }
+
+    /// Suspects are delivered only with records of the same delivery count, and at most `max` in total.
+    fn add_throttled(&mut self, offsets: Range<i64>, deliveries: i16, max: i64) {
+        let previous = self.ranges.last();
+        if self.count >= max || previous.is_some_and(|it| it.deliveries != deliveries) {
+            self.is_closed = true;
+            return;
+        }
+        let count = (offsets.end - offsets.start).min(max - self.count);
+        self.add(offsets.start..offsets.start + count, deliveries);
+        self.suspects_max = Some(max);
+        self.is_closed = self.count == max;
     }
 }
 
@@ -127,6 +142,7 @@ impl SharePartition {
             ranges: Vec::new(),
             count: 0,
             is_closed: !self.is_anchored,
+            suspects_max: None,
         };
         let mut reached = from.max(self.runs.start());
         for batch in batches {
@@ -192,14 +208,14 @@ impl SharePartition {
                 continue;
             }
             let deliveries = run.deliveries.saturating_add(1);
-            if let Some(few) = suspects_at_once(run, rules) {
-                if choice.count == 0 {
-                    choice.add(first..first + count.min(few), deliveries);
-                }
-                choice.is_closed = true;
+            let limits = [choice.suspects_max, suspects_at_once(run, rules)];
+            match limits.into_iter().flatten().min() {
+                Some(max) => choice.add_throttled(first..first + count, deliveries, max),
+                None => choice.add(first..first + count, deliveries),
+            }
+            if choice.is_closed {
                 return;
             }
-            choice.add(first..first + count, deliveries);
         }
     }
 }

@@ -125,9 +125,9 @@ impl SharePartition {
             for run in partition.runs.exactly(batch.offsets.clone()) {
                 run.state = state.clone();
                 run.deliveries = batch.deliveries.max(0);
-                run.cohort = run.len();
             }
         }
+        partition.runs.estimate_cohorts();
         partition.runs.tidy();
         partition
     }

@@ -1,5 +1,6 @@
 //! The offsets in flight, as runs that fare alike: a fetch that is accepted whole is one run, however many records it has.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -100,6 +101,18 @@ impl Runs {
 
     pub(crate) fn all_mut(&mut self) -> &mut [Run] {
         &mut self.runs
+    }
+
+    /// Cohorts are not stored, so after a load the free records with one delivery count are taken as one.
+    pub(crate) fn estimate_cohorts(&mut self) {
+        let is_returned = |run: &Run| run.is_free() && run.deliveries > 0;
+        let mut sizes = BTreeMap::<i16, i64>::new();
+        for run in self.runs.iter().filter(|run| is_returned(run)) {
+            *sizes.entry(run.deliveries).or_default() += run.len();
+        }
+        for run in self.runs.iter_mut().filter(|run| is_returned(run)) {
+            run.cohort = sizes.get(&run.deliveries).copied().unwrap_or_default();
+        }
     }
 
     /// The runs that have some of these offsets.

@@ -191,6 +191,76 @@ fn records_that_keep_failing_come_in_ever_smaller_numbers_and_are_given_up_one_b
     assert_eq!((counts, stage.start()), (vec![10, 10, 10, 5, 1], 1));
 }
 
+/// Delivers two of three batches, then releases `failing` three times and accepts the other records.
+fn after_three_failures(failing: fn(i64) -> bool) -> Stage {
+    let mut stage = Stage::new(3);
+    let undelivered = stage.log.pop();
+    for _ in 0..3 {
+        for (first, end, _) in stage.fetch("a", 100, RecordLimit) {
+            for offset in first..end {
+                let verdict = if failing(offset) { Release } else { Accept };
+                stage.say("a", &[(offset..offset + 1, verdict)]).unwrap();
+            }
+        }
+        stage.write();
+    }
+    stage.log.extend(undelivered);
+    stage
+}
+
+#[test]
+fn scattered_failing_records_are_redelivered_together_and_without_new_records() {
+    for mode in [BatchOptimized, RecordLimit] {
+        let mut stage = after_three_failures(|offset| offset % 7 == 0);
+        assert_eq!(stage.fetch("a", 100, mode), [(0, 1, 4), (7, 8, 4), (14, 15, 4)]);
+        stage.say("a", &[(0..1, Release), (7..8, Release)]).unwrap();
+        stage.write();
+        assert_eq!(stage.fetch("a", 100, mode), [(0, 1, 5)]);
+    }
+}
+
+#[test]
+fn a_throttled_redelivery_spans_batches_up_to_its_limit() {
+    let mut stage = after_three_failures(|offset| offset >= 5);
+    assert_eq!(stage.fetch("a", 2, RecordLimit), [(5, 7, 4)]);
+    assert_eq!(stage.fetch("a", 100, RecordLimit), [(7, 17, 4)]);
+}
+
+#[test]
+fn a_throttled_redelivery_takes_the_lowest_limit_of_its_records() {
+    let mut stage = Stage::new(3);
+    assert_eq!(stage.fetch("a", 24, RecordLimit), [(0, 24, 1)]);
+    stage.say("a", &[(0..20, Accept)]).unwrap();
+    for _ in 0..3 {
+        stage.fetch("a", 100, RecordLimit);
+        stage.say("a", &[(20..30, Release)]).unwrap();
+        stage.write();
+    }
+    assert_eq!(stage.fetch("a", 100, RecordLimit), [(20, 24, 4)]);
+    assert_eq!(stage.fetch("a", 100, RecordLimit), [(24, 27, 4)]);
+}
+
+#[test]
+fn scattered_failing_records_are_redelivered_by_halves_after_a_reload() {
+    let mut stage = Stage::new(1);
+    let states = [StoredState::Available, StoredState::Acknowledged].repeat(4);
+    let stored = Vec::from_iter((0..).zip(states).map(|(at, state)| batch(at..at + 1, state, 3)));
+    stage.partition = SharePartition::load(0, &stored, &RULES);
+    assert_eq!(stage.fetch("a", 100, BatchOptimized), [(0, 1, 4), (2, 3, 4)]);
+}
+
+#[test]
+fn a_last_delivery_does_not_join_a_throttled_redelivery() {
+    let mut stage = Stage::new(1);
+    let stored = [
+        batch(0..6, StoredState::Available, 3),
+        batch(6..10, StoredState::Available, 4),
+    ];
+    stage.partition = SharePartition::load(0, &stored, &RULES);
+    let fetched = [2, 100, 100, 100].map(|max| stage.fetch("a", max, RecordLimit));
+    assert_eq!(fetched, [[(0, 2, 4)], [(2, 5, 4)], [(5, 6, 4)], [(6, 7, 5)]]);
+}
+
 #[test]
 fn markers_aborted_records_and_what_the_log_has_lost_are_archived_without_a_delivery() {
     let mut stage = Stage::new(6);
