@@ -100,6 +100,13 @@ mod tests {
     }
 
     #[test]
+    fn a_share_group_drains_a_long_remote_backlog() {
+        let sum = some_seeds(3, 41_480..41_481);
+        let remote_reads = sum.coverage.count(crate::report::Moment::RemoteRead);
+        assert!(sum.shared > 1_000 && remote_reads > 400, "{sum:?}");
+    }
+
+    #[test]
     fn one_seed_run_twice_gives_equal_traces() {
         for seed in [3, 14, 15] {
             assert_eq!(

@@ -91,6 +91,8 @@ impl Client for Member {
 
     fn hear(&mut self, answer: Option<Answer>, scene: &mut Scene<'_>) -> Result<i64, Violation> {
         let Some(life) = &mut self.life else { return Ok(0) };
+        // A backlog of tiny remote segments takes one fetch each, so long pauses would use up the time to settle.
+        let drains_backlog = scene.rests && life.sharer.is_busy();
         match (life.doing, answer) {
             (Doing::Leaving, _) => {
                 self.life = None;
@@ -105,7 +107,7 @@ impl Client for Member {
             }
             (Doing::Committing(..), _) => {}
         }
-        Ok(match life.sharer.is_busy() {
+        Ok(match drains_backlog || life.sharer.is_busy() {
             true => scene.within(50),
             false => scene.within(BEAT_MS.unsigned_abs().into()),
         })
