@@ -64,6 +64,8 @@ pub use witness::JOURNAL_WITNESS;
 
 /// The names of the two files. With a number at the end they would be those of partitions' folders.
 const NAMES: [&str; 2] = ["gracchus-journal-a", "gracchus-journal-b"];
+/// A paced fill is synced in parts of this size.
+const FILL_PART: usize = 256 << 10;
 
 /// The journal of a directory; see the module.
 #[derive(Debug)]
@@ -115,6 +117,18 @@ impl Journal {
     /// `entropy` is where entries are numbered from. Nobody who sends records may know it, or he could write into them
     /// what a start takes for an entry of some other partition.
     pub fn create(disk: &dyn Disk, dir: &Path, bytes: u64, entropy: u64) -> io::Result<Journal> {
+        Journal::create_paced(disk, dir, bytes, entropy, &|| false)
+    }
+
+    /// Like [`Journal::create`], but syncs the zeros in small parts while `is_paced`, so that other syncs of the same
+    /// device never queue behind more than one part.
+    pub fn create_paced(
+        disk: &dyn Disk,
+        dir: &Path,
+        bytes: u64,
+        entropy: u64,
+        is_paced: &dyn Fn() -> bool,
+    ) -> io::Result<Journal> {
         for name in [NAMES[0], NAMES[1], NOTE] {
             if disk.exists(&dir.join(name))? {
                 return Err(io::Error::other("a journal already exists"));
@@ -131,8 +145,8 @@ impl Journal {
         };
         let made = || -> io::Result<Journal> {
             let halves = [
-                Half::create(disk, &dir.join(NAMES[0]), &mark)?,
-                Half::create(disk, &dir.join(NAMES[1]), &Mark { turn: 0, ..mark })?,
+                Half::create(disk, &dir.join(NAMES[0]), &mark, is_paced)?,
+                Half::create(disk, &dir.join(NAMES[1]), &Mark { turn: 0, ..mark }, is_paced)?,
             ];
             disk.sync_dir(dir)?;
             // From here on both have to be there.
@@ -387,7 +401,7 @@ impl Journal {
 }
 
 impl Half {
-    fn create(disk: &dyn Disk, path: &Path, mark: &Mark) -> io::Result<Half> {
+    fn create(disk: &dyn Disk, path: &Path, mark: &Mark, is_paced: &dyn Fn() -> bool) -> io::Result<Half> {
         let file = disk.open_or_create(path)?;
         file.set_len(0)?;
         let half = Half {
@@ -399,10 +413,16 @@ impl Half {
         };
         let mut zeros = aligned_bytes(buffer_size(mark));
         zeros.resize(buffer_size(mark), 0);
-        for position in (0..mark.bytes).step_by(zeros.len()) {
-            let length =
-                usize::try_from(mark.bytes - position).map_or(zeros.len(), |left| left.min(zeros.len()));
+        let mut position = 0;
+        while position < mark.bytes {
+            let is_paced = is_paced();
+            let part = if is_paced { FILL_PART } else { zeros.len() };
+            let length = usize::try_from(mark.bytes - position).map_or(part, |left| left.min(part));
             half.write(zeros.split_at(length).0, position)?;
+            if is_paced {
+                half.file.sync_data()?;
+            }
+            position += length as u64;
         }
         mark.write(&*half.file)?;
         Ok(half)

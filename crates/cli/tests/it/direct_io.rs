@@ -36,7 +36,7 @@ fn without_direct_io_a_node_says_so_once_and_serves() {
     let records = Vec::from_iter((0..2_000).map(|key| format!("{key}:{}\n", "x".repeat(1_000)))).concat();
     let produce = || run_connected(&["produce", "t", "-K", ":", "-b", &site.server()], &records).ok();
     produce();
-    until(|| fs::exists(site.path("1/gracchus-journal-a")).unwrap());
+    until(|| fs::exists(site.path("1/gracchus-journal")).unwrap());
     produce();
     assert_eq!(notices(), 1);
     let consumed = site.run("consume t --from-beginning --until-end").ok();

@@ -28,6 +28,8 @@ const LIMITS: Limits = Limits {
 };
 /// Segments are written back in parts of this size. Given all at once, the disk delays the journal's own syncs.
 const PART: usize = 256 << 10;
+/// Creation is paced for at most this long: a disk with slow syncs needs its journal most.
+const PACING_MS: i64 = 5_000;
 /// A journal is created only if it takes at most this fraction of the free space.
 const SHARE: u64 = 8;
 
@@ -223,7 +225,11 @@ impl HostedDir {
             return Ok(None);
         }
         let disk = &**self.log_dir().disk();
-        let made = Journal::create(disk, self.log_dir().path(), BYTES, entropy()?);
+        let until_ms = steady_ms() + PACING_MS;
+        // Shutdown and `flush.ms` wait for this thread.
+        let is_awaited = || self.journal.is_stopped() || !self.journal.state.lock().to_flush.is_empty();
+        let is_paced = || steady_ms() < until_ms && !is_awaited();
+        let made = Journal::create_paced(disk, self.log_dir().path(), BYTES, entropy()?, &is_paced);
         self.check_space();
         match made {
             Ok(journal) => Ok(Some(journal)),

@@ -166,6 +166,8 @@ struct Thinning {
     data: PathBuf,
     /// Deaths that left files of the cleaner behind.
     amid_cleaning: u32,
+    /// Rounds whose load ran with a journal.
+    with_journal: u32,
 }
 
 impl Thinning {
@@ -177,7 +179,16 @@ impl Thinning {
             thinned,
             data,
             amid_cleaning: 0,
+            with_journal: 0,
         })
+    }
+
+    /// Runs the load. Every start creates a new journal, so four rounds of five wait for it first.
+    fn load_for(&mut self, round: u32, duration: Duration) -> Result<()> {
+        if round % 5 != 4 {
+            self.with_journal += u32::from(wait_for_journal(&self.data));
+        }
+        self.loaded.load.go_on_for(duration)
     }
 
     /// In two rounds of three, has the node stand still while its cleaner writes, or while it exchanges segments.
@@ -238,8 +249,18 @@ impl Thinning {
         if deaths >= 10 && self.amid_cleaning == 0 {
             anomalies.push(format!("none of {deaths} deaths met the cleaner at work"));
         }
+        if deaths >= 10 && self.with_journal == 0 {
+            anomalies.push(format!("none of {deaths} rounds ran with a journal"));
+        }
         Ok(anomalies)
     }
+}
+
+/// Whether a node under load creates its journal in time.
+fn wait_for_journal(data: &Path) -> bool {
+    let marker = data.join("gracchus-journal");
+    let created = || Ok(marker.metadata()?);
+    harness::time::retry(Duration::from_secs(10), Duration::from_millis(20), created).is_ok()
 }
 
 /// The campaign under way.
@@ -269,7 +290,7 @@ impl Campaign<'_> {
         let node = Node::new(self.binary, &dir, &data, &settings)?;
         let mut run = Thinning::start(node, dir, data, partitions)?;
         for round in 0..rounds {
-            run.loaded.load.go_on_for(self.moments.ms(300, 2500))?;
+            run.load_for(round, self.moments.ms(300, 2500))?;
             run.aim(round)?;
             run.loaded.node.kill()?;
             run.hold()?;
@@ -307,7 +328,7 @@ impl Campaign<'_> {
         )?;
         let mut run = Thinning::start(node, dir, data, partitions)?;
         for round in 0..rounds {
-            run.loaded.load.go_on_for(self.moments.ms(300, 2000))?;
+            run.load_for(round, self.moments.ms(300, 2000))?;
             run.aim(round)?;
             cut_power(&mut run.loaded.node, &image)?;
             run.hold()?;
@@ -413,6 +434,7 @@ impl Campaign<'_> {
         let [partitions, _] = PARTITIONS;
         let node = Node::new(self.binary, &dir, &data, &[&of_topic(partitions)])?;
         let mut loaded = Loaded::start(node, dir, partitions)?;
+        wait_for_journal(&data);
         loaded.load.go_on_for(self.moments.ms(1500, 4000))?;
         match is_cut {
             true => cut_power(&mut loaded.node, &image)?,

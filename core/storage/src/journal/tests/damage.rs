@@ -192,6 +192,23 @@ fn failing() -> SimFaults {
 }
 
 #[test]
+fn a_power_cut_during_a_paced_fill_is_not_reported_as_corruption() {
+    let bytes = 3 * FILL_PART as u64;
+    let completed = (0..100).find(|calls| {
+        let disk = SimDisk::new(*calls);
+        disk.create_dir_all(dir()).unwrap();
+        disk.sync_dir(Path::new("/")).unwrap();
+        disk.cut_power_after(*calls);
+        // Pacing ends in the middle of the second file.
+        let is_paced = || disk.used() < 4 * FILL_PART as u64;
+        let created = Journal::create_paced(&disk, dir(), bytes, ENTROPY, &is_paced);
+        assert_eq!(after_a_crash(&disk).damage(), [""; 0], "after {calls} calls");
+        created.is_ok() && (0..2).all(|half| disk.len(&file(half)).unwrap() == PAGE + bytes)
+    });
+    assert!(completed > Some(10), "{completed:?}");
+}
+
+#[test]
 fn a_crash_while_the_journal_is_made_or_removed_leaves_nothing_that_looks_like_damage() {
     let mut left = 0;
     for seed in 0..600 {

@@ -111,6 +111,25 @@ fn what_only_the_journal_has_comes_back_and_the_journal_goes() {
 }
 
 #[test]
+fn a_new_journal_is_synced_in_parts_unless_the_directory_is_closing() {
+    let disk = SimDisk::new(1);
+    let node = Journaling::on(Arc::new(disk.clone()), &[]);
+    node.fixture.replicas().upkeep.stop.call();
+    let dir = node.dir();
+    let syncs_of_creation = || {
+        dir.drop_journal();
+        Journal::remove(&disk, dir.log_dir().path()).unwrap();
+        let before = disk.sync_count();
+        assert!(dir.make_journal().unwrap().is_some());
+        disk.sync_count() - before
+    };
+    let paced = syncs_of_creation();
+    dir.stop_journal();
+    let unpaced = syncs_of_creation();
+    assert!(paced >= unpaced + 2 * BYTES / (256 << 10), "{paced}, {unpaced}");
+}
+
+#[test]
 fn a_clean_stop_leaves_no_journal() {
     let mut node = Journaling::new();
     node.append_to_all();
