@@ -39,6 +39,13 @@ struct Job<'a> {
     role: RoleByImage,
 }
 
+impl Job<'_> {
+    /// Whether it creates or syncs a log. Any other role change happens in memory.
+    fn waits_for_disk(&self) -> bool {
+        self.hosted.is_none() || matches!(&self.role, RoleByImage::Leads(it) if it.is_recovering)
+    }
+}
+
 impl Replicas {
     /// Acts on a change of the metadata. When this returns, what the image says is led here is served here. Called by
     /// the loader, one change at a time, before anybody else is shown the image. What is older than this
@@ -243,9 +250,14 @@ impl Replicas {
         )
     }
 
-    /// Runs the jobs, several at a time, and returns the partitions that are new to the table.
+    /// Runs the jobs, and returns the partitions that are new to the table.
     fn run<'a>(self: &Arc<Self>, jobs: Vec<Job<'a>>) -> Vec<(&'a Arc<Topic>, i32, Hosted)> {
-        let made = in_parallel(jobs, PARALLEL, |job| {
+        // Clients wait for role changes, which take less time than starting a thread.
+        let (on_disk, in_memory): (Vec<_>, Vec<_>) = jobs.into_iter().partition(Job::waits_for_disk);
+        for job in &in_memory {
+            self.run_one(job);
+        }
+        let made = in_parallel(on_disk, PARALLEL, |job| {
             let hosted = self.run_one(&job);
             job.hosted.is_none().then_some((job.topic, job.index, hosted))
         });
@@ -547,3 +559,6 @@ impl Replicas {
         names.into_iter().for_each(configure);
     }
 }
+
+#[cfg(test)]
+mod tests;
