@@ -447,6 +447,11 @@ impl HostedPartition {
         }
     }
 
+    /// Whether another thread holds the partition's lock right now.
+    pub(super) fn is_locked(&self) -> bool {
+        self.state.is_locked()
+    }
+
     /// Whether somebody has to begin to look for late followers.
     pub(super) fn begins_lag_watch(&self) -> bool {
         let mut state = self.lock();

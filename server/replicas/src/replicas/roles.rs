@@ -40,9 +40,10 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
-    /// Whether it creates or syncs a log. Any other role change happens in memory.
+    /// Whether it creates or syncs a log, or needs a lock that a stalled write may hold.
     fn waits_for_disk(&self) -> bool {
-        self.hosted.is_none() || matches!(&self.role, RoleByImage::Leads(it) if it.is_recovering)
+        self.hosted.as_ref().is_none_or(|it| it.is_locked())
+            || matches!(&self.role, RoleByImage::Leads(it) if it.is_recovering)
     }
 }
 
@@ -253,10 +254,11 @@ impl Replicas {
     /// Runs the jobs, and returns the partitions that are new to the table.
     fn run<'a>(self: &Arc<Self>, jobs: Vec<Job<'a>>) -> Vec<(&'a Arc<Topic>, i32, Hosted)> {
         // Clients wait for role changes, which take less time than starting a thread.
-        let (on_disk, in_memory): (Vec<_>, Vec<_>) = jobs.into_iter().partition(Job::waits_for_disk);
+        let (mut on_disk, in_memory): (Vec<_>, Vec<_>) = jobs.into_iter().partition(Job::waits_for_disk);
         for job in &in_memory {
             self.run_one(job);
         }
+        on_disk.sort_by_key(|job| job.hosted.is_none());
         let made = in_parallel(on_disk, PARALLEL, |job| {
             let hosted = self.run_one(&job);
             job.hosted.is_none().then_some((job.topic, job.index, hosted))
