@@ -683,3 +683,54 @@ fn a_transaction_takes_no_offset_of_a_copy_but_ends_what_it_began_before() {
     Writer::new(&node, topic_id, "late");
     assert_eq!(crate::copies::copy(&node, 2, &[2]), 0);
 }
+
+/// With KIP-890 a producer can write a whole transaction through the new coordinator, and then commit it at the old one.
+#[test]
+fn a_coordinator_that_may_be_deposed_returns_no_fatal_error_to_a_current_producer() {
+    let mut controller = Node::start(&[]);
+    let settings = [
+        ("broker.heartbeat.interval.ms", "200"),
+        ("broker.session.timeout.ms", "1000"),
+        ("controlled.shutdown.enable", "false"),
+    ];
+    let coordinator = broker_with(&controller, "__transaction_state", &settings);
+    let request = InitProducerIdRequest {
+        transactional_id: Some("id".into()),
+        transaction_timeout_ms: 60_000,
+        ..InitProducerIdRequest::default()
+    };
+    wait_until(|| coordinator.connect().call(5, &request).error_code == 0);
+    let [mut zombie, mut current] = [(); 2].map(|()| Writer::new(&coordinator, Uuid::default(), "id"));
+    wait_until(|| current.end(5, true) == INVALID_STATE);
+
+    controller.stop();
+    let not_coordinator = ErrorCode::NotCoordinator.code();
+    wait_until(|| current.end(5, true) == not_coordinator);
+    assert_eq!(zombie.end(5, true), ErrorCode::ProducerFenced.code());
+    // Only a successor could know this partition, epoch or id.
+    let mut client = coordinator.connect();
+    let (same, later) = (current.epoch, current.epoch + 1);
+    for (id, producer_epoch, verify_only) in [
+        ("id", same, true),
+        ("id", later, true),
+        ("id", later, false),
+        ("new", 0, false),
+    ] {
+        let request = AddPartitionsToTxnRequest {
+            transactions: vec![AddPartitionsToTxnTransaction {
+                transactional_id: id.into(),
+                producer_id: current.producer_id,
+                producer_epoch,
+                verify_only,
+                topics: vec![AddPartitionsToTxnTopic {
+                    name: "__transaction_state".into(),
+                    partitions: vec![0],
+                }],
+            }],
+            ..AddPartitionsToTxnRequest::default()
+        };
+        let response = client.call(5, &request);
+        let result = &response.results_by_transaction[0].topic_results[0].results_by_partition[0];
+        assert_eq!(result.partition_error_code, not_coordinator, "{request:?}");
+    }
+}

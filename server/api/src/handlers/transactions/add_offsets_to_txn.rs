@@ -50,7 +50,10 @@ impl Handler for AddOffsetsToTxn {
                 version: TransactionVersion::V0,
             };
             let id = add.id.clone();
-            let added = ask(&node, &id, move |shard, now, waiter| shard.add(now, &add, waiter)).await;
+            let added = ask(&node, &id, Some(add.producer), move |shard, now, waiter| {
+                shard.add(now, &add, waiter)
+            })
+            .await;
             let outcome = added.map(drop).map_err(|refused| refused.code(version, 2));
             Reply::Now(Response::telling(outcome))
         };

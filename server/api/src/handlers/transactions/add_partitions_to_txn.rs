@@ -21,7 +21,7 @@ use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnTopicResult, AddPartitionsToTxnTransaction,
 };
 
-use super::{Refused, answer_of, identity, submit};
+use super::{Refused, answer_of, identity, may_be_stale, needs_current_state, submit};
 use crate::dispatch::{Access, ApiSpec, Charge, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 
 /// The handler.
@@ -167,7 +167,10 @@ fn add(
     if transaction.verify_only {
         return Adding::Answered(verify(node, version, topics, &request));
     }
-    match submit(node, id, |shard, now, waiter| shard.add(now, &request, waiter)) {
+    let producer = Some(request.producer);
+    match submit(node, id, producer, |shard, now, waiter| {
+        shard.add(now, &request, waiter)
+    }) {
         Ok(receiver) => Adding::Submitted(receiver),
         Err(refused) => Adding::Answered(answer(topics, |_, _| refused.code(version, 2))),
     }
@@ -179,15 +182,20 @@ fn verify(
     topics: &[AddPartitionsToTxnTopic],
     request: &AddPartitions,
 ) -> Vec<AddPartitionsToTxnTopicResult> {
+    let is_in_doubt = may_be_stale(node, &request.id, request.producer);
     let verified = node
         .transactions()
         .look(&request.id, |shard, _| shard.verify(request));
     let verified = match verified {
         Ok(Ok(verified)) => verified,
+        Ok(Err(error)) if is_in_doubt && needs_current_state(error) => {
+            return answer(topics, |_, _| ErrorCode::NotCoordinator);
+        }
         Ok(Err(error)) => return answer(topics, |_, _| Refused::Rule(error).code(version, 2)),
         Err(unavailable) => return answer(topics, |_, _| unavailable.code()),
     };
     let not_in = match version {
+        _ if is_in_doubt => ErrorCode::NotCoordinator,
         ..5 => ErrorCode::InvalidTxnState,
         _ => ErrorCode::TransactionAbortable,
     };

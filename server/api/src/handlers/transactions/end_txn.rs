@@ -52,12 +52,18 @@ impl Handler for EndTxn {
 }
 
 async fn carry_out(node: &Node, mut end: EndTransaction) -> Result<ProducerIdentity, Refused> {
-    let id = end.id.clone();
-    let first = ask(node, &id, |shard, now, waiter| shard.end(now, &end, waiter)).await;
+    let (id, producer) = (end.id.clone(), Some(end.producer));
+    let first = ask(node, &id, producer, |shard, now, waiter| {
+        shard.end(now, &end, waiter)
+    })
+    .await;
     match first {
         Err(Refused::Rule(TransactionError::NeedsProducerId)) => {
             end.fresh_id = Some(fresh_id(node).await?);
-            ask(node, &id, |shard, now, waiter| shard.end(now, &end, waiter)).await
+            ask(node, &id, producer, |shard, now, waiter| {
+                shard.end(now, &end, waiter)
+            })
+            .await
         }
         answered => answered,
     }

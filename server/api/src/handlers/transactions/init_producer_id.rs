@@ -83,11 +83,17 @@ fn allowed(rights: &Rights, transactional_id: Option<&str>) -> Result<(), ErrorC
 
 async fn initialize(node: &Node, mut init: InitProducer) -> Result<ProducerIdentity, Refused> {
     let id = init.id.clone();
-    let first = ask(node, &id, |shard, now, waiter| shard.init(now, &init, waiter)).await;
+    let first = ask(node, &id, init.expected, |shard, now, waiter| {
+        shard.init(now, &init, waiter)
+    })
+    .await;
     match first {
         Err(Refused::Rule(TransactionError::NeedsProducerId)) => {
             init.fresh_id = Some(fresh_id(node).await?);
-            ask(node, &id, |shard, now, waiter| shard.init(now, &init, waiter)).await
+            ask(node, &id, init.expected, |shard, now, waiter| {
+                shard.init(now, &init, waiter)
+            })
+            .await
         }
         answered => answered,
     }

@@ -15,6 +15,7 @@ use std::sync::Arc;
 
 use broker_coordinators::Waiter;
 use broker_replicas::Taken;
+use broker_runtime::clock::steady_ms;
 use coordinator::{
     Now, Outcome, ProducerIdentity, TransactionAnswer, TransactionError, TransactionShard, WriteError,
 };
@@ -65,24 +66,50 @@ impl Refused {
     }
 }
 
+/// Whether a successor of this coordinator may know more about a producer. Call it before the shard decides.
+fn may_be_stale(node: &Node, id: &str, producer: ProducerIdentity) -> bool {
+    if !node.metadata.may_be_deposed(steady_ms()) && !node.metadata.is_overtaken() {
+        return false;
+    }
+    // Epochs only rise, so a successor would reject an old one too.
+    let is_superseded = node.transactions().look(id, |shard, _| {
+        let known = shard.describe(id).map(|known| known.producer);
+        known.is_some_and(|known| known.id == producer.id && known.epoch > producer.epoch)
+    });
+    !is_superseded.unwrap_or(false)
+}
+
+/// Whether an error is fatal to a producer and depends on the shard's state. No write has confirmed that state.
+fn needs_current_state(error: TransactionError) -> bool {
+    use TransactionError::{Fenced, InvalidMapping, InvalidState};
+    matches!(error, Fenced | InvalidMapping | InvalidState)
+}
+
 /// Brings a request to the shard of its transactional id.
 async fn ask(
     node: &Node,
     id: &str,
+    producer: Option<ProducerIdentity>,
     decide: impl FnOnce(&mut Shard, Now, Waiter<TransactionAnswer>) -> Outcome<Waiter<TransactionAnswer>, Shard>,
 ) -> Result<ProducerIdentity, Refused> {
-    answer_of(submit(node, id, decide)?).await
+    answer_of(submit(node, id, producer, decide)?).await
 }
 
 /// The first half of [`ask`]: the shard has decided when this returns.
 fn submit(
     node: &Node,
     id: &str,
+    producer: Option<ProducerIdentity>,
     decide: impl FnOnce(&mut Shard, Now, Waiter<TransactionAnswer>) -> Outcome<Waiter<TransactionAnswer>, Shard>,
 ) -> Result<oneshot::Receiver<TransactionAnswer>, Refused> {
     let (sender, receiver) = oneshot::channel();
-    // A connection that is gone waits for nothing.
+    let is_in_doubt = producer.is_some_and(|producer| may_be_stale(node, id, producer));
     let waiter = Waiter::new(move |answer| {
+        let answer = match answer {
+            Err(error) if is_in_doubt && needs_current_state(error) => Err(TransactionError::NotCoordinator),
+            answer => answer,
+        };
+        // A connection that is gone waits for nothing.
         let _ = sender.send(answer);
     });
     node.transactions()
