@@ -160,7 +160,8 @@ fn a_drain_that_crawls_names_the_throttle_that_was_forgotten() {
     POLL.until("three brokers", || column(&on, "state") == ["up"; 3]);
     on("topic create big --partitions 1 --replication-factor 1").ok();
     until_it(&on, "partition move big --to 3", |done| done.code == 0);
-    on("perf produce big --records 5000 --size 1000").ok();
+    // Under 1 MiB, so that the drain starts however full the host's disk is. The throttle passes one batch per window.
+    on("perf produce big --records 500 --size 1000 -X batch.size=10000").ok();
     on("config set --topic big leader.replication.throttled.replicas=*").ok();
     on("config set --broker 3 leader.replication.throttled.rate=1").ok();
     until_it(&on, "config describe --broker 3", |done| {
@@ -176,8 +177,8 @@ fn a_drain_that_crawls_names_the_throttle_that_was_forgotten() {
         .inspect(|it| others.push(it.clone()));
     let is_named = lines.any(|line| line.contains(throttle));
     let _ = drain.kill();
-    drain.wait().unwrap();
-    assert!(is_named, "{others:#?}");
+    let output = drain.wait_with_output().unwrap();
+    assert!(is_named, "{others:#?} {output:?}");
 }
 
 #[test]
