@@ -60,6 +60,7 @@ pub fn run(seed: u64, options: Options) -> Result<Report, Violation> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::report::Moment;
     use planted::{Place, Plant};
 
     fn some_seeds(nodes: i32, seeds: std::ops::Range<u64>) -> Report {
@@ -102,8 +103,22 @@ mod tests {
     #[test]
     fn a_share_group_drains_a_long_remote_backlog() {
         let sum = some_seeds(3, 41_480..41_481);
-        let remote_reads = sum.coverage.count(crate::report::Moment::RemoteRead);
+        let remote_reads = sum.coverage.count(Moment::RemoteRead);
         assert!(sum.shared > 1_000 && remote_reads > 400, "{sum:?}");
+    }
+
+    #[test]
+    fn most_stale_elections_adopt_the_manifest() {
+        let is_chosen = |seed: &u64| World::new(*seed, Options::default()).has_stale_election();
+        let reports = (0..)
+            .filter(is_chosen)
+            .take(6)
+            .map(|seed| some_seeds(3, seed..seed + 1));
+        let adoptions = Vec::from_iter(reports.map(|it| it.coverage.count(Moment::ManifestAdopted)));
+        assert!(
+            adoptions.iter().filter(|count| **count > 0).count() > 3,
+            "{adoptions:?}"
+        );
     }
 
     #[test]

@@ -56,6 +56,8 @@ pub(super) struct Network {
     lossy: Option<u64>,
     /// One message of each kind in so many stalls, while newer connections work.
     stalls: Vec<(Traffic, u64)>,
+    /// Fetches and fetch responses from this node are lost, while its other connections work.
+    pub(super) drops_fetches_of: Option<Place>,
 }
 
 impl Network {
@@ -65,6 +67,7 @@ impl Network {
             faults: BTreeMap::new(),
             lossy: None,
             stalls: Vec::new(),
+            drops_fetches_of: None,
         }
     }
 
@@ -90,6 +93,9 @@ impl Network {
     ) -> Option<i64> {
         if link.0 == link.1 {
             return Some(0);
+        }
+        if traffic == Traffic::Fetch && self.drops_fetches_of == Some(link.0) {
+            return None;
         }
         if self.lossy.is_some_and(|one_in| random.one_in(one_in)) {
             return None;

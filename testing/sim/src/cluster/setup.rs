@@ -117,6 +117,8 @@ pub(crate) struct Tiered {
     pub(crate) delay_ms: u64,
     pub(crate) fault_one_in: u64,
     pub(crate) has_outages: bool,
+    /// The seed begins with the unclean election of a replica that is behind the bucket.
+    pub(crate) has_stale_election: bool,
     local_segments: u64,
     upload_interval_ms: i64,
 }
@@ -149,6 +151,7 @@ impl Tiered {
             has_outages: random.one_in(2),
             local_segments: one_of(random, [0, 0, 2]),
             upload_interval_ms: one_of(random, [1, 120_000]),
+            has_stale_election: setup == Setup::Unclean && random.one_in(2),
         })
     }
 }

@@ -193,6 +193,12 @@ impl Witness {
             .any(|it| it.key == *key && offset < self.deleted_before(it))
     }
 
+    /// Whether the bucket has records past the end of a replica's log.
+    pub(in super::super) fn is_behind_bucket(&self, hosted: &Hosted) -> bool {
+        let manifest = self.remote_of(hosted).and_then(|it| it.manifest.as_ref());
+        manifest.is_some_and(|it| it.offsets().end > hosted.replica.log().log_end_offset())
+    }
+
     /// The remote part that a replica counts on, unless that was purged.
     fn remote_of(&self, hosted: &Hosted) -> Option<&Remote> {
         let own = self

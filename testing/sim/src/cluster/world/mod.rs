@@ -7,6 +7,7 @@ mod delivery;
 mod faults;
 mod operator;
 mod rest;
+mod stale_election;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -262,6 +263,9 @@ impl World {
         };
         for producer in 0..self.producers.len() {
             self.post(0, Event::Produce(producer));
+        }
+        if self.has_stale_election() {
+            self.elect_stale_replica()?;
         }
         let lasts_ms = head_start_ms + i64::from(self.options.seconds) * 1_000;
         self.gather(lasts_ms);
