@@ -18,7 +18,7 @@ impl World {
         self.config.tiered.is_some_and(|it| it.has_stale_election)
     }
 
-    /// Returns at the election, so that random faults meet the new leader while it adopts the manifest.
+    /// Returns at the election. Until the head start is over, only ambushes and failed bucket requests disturb the adoption.
     pub(super) fn elect_stale_replica(&mut self) -> Result<(), Violation> {
         let from_ms = self.now_ms + self.within(1_500);
         self.run_stage(|world| world.now_ms >= from_ms)?;
