@@ -5,6 +5,8 @@
 //!   synced: they may be the only durable copy of what stays. No round is written from before that until the log is cut.
 //! - A recovery point above the new end would leave what is appended then unread after a crash, and a log start above it
 //!   would cost that altogether.
+//! - A crash in a full truncation may leave no segment. The log then opens at its checkpointed start, so that must be current
+//!   and no other checkpoint may be above it: the log would seem to have lost committed records.
 //!
 //! [`LogDir::begin_cut`](crate::LogDir::begin_cut) does that and gives a ticket, without which nothing is cut that is
 //! durable.
@@ -23,8 +25,11 @@ pub struct AnnouncedCut {
     pub(crate) topic_partition: TopicPartition,
     /// Whose entries the journal has; `None` in a folder without an id, of which it has none.
     pub(crate) journal_key: Option<JournalKey>,
+    offset: Offset,
     /// The log names no checkpoint above it as long as this is held.
-    pub(crate) offset: Arc<Offset>,
+    pub(crate) checkpoint_limit: Arc<Offset>,
+    /// Whether every segment may be deleted. The limit is then the start of the log.
+    pub(crate) is_full: bool,
     pub(crate) unsynced: Option<Unsynced>,
 }
 
@@ -39,7 +44,7 @@ pub struct CutTicket<'j> {
 impl CutTicket<'_> {
     /// Where the log is to be cut.
     pub fn offset(&self) -> Offset {
-        *self.cut.offset
+        self.cut.offset
     }
 }
 
@@ -52,7 +57,10 @@ impl Log {
         // What a cleaner would note of the log from here on may be above its new end.
         self.end_cleaning()?;
         self.clear_leftovers()?;
-        let offset = self.durability.announce_cut(offset);
+        let start = self.view.earliest_offset();
+        let is_full = offset <= start || offset < self.first_base_offset();
+        let limit = if is_full { offset.min(start) } else { offset };
+        let checkpoint_limit = self.durability.announce_cut(limit);
         let topic_partition = self.topic_partition().clone();
         let journal_key = self.topic_id.map(|topic_id| JournalKey {
             topic_id,
@@ -62,6 +70,8 @@ impl Log {
             topic_partition,
             journal_key,
             offset,
+            checkpoint_limit,
+            is_full,
             unsynced: self.dirty(),
         })
     }

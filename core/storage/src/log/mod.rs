@@ -159,7 +159,7 @@ impl Log {
 
     /// The offset up to which everything is durable in the log's own files: what a recovery point may say.
     pub fn flushed_offset(&self) -> Offset {
-        self.durability.recovery_point().min(self.view.log_end_offset)
+        self.before_cut(self.durability.recovery_point().min(self.view.log_end_offset))
     }
 
     /// What the checkpoint of log starts may say.
@@ -167,9 +167,11 @@ impl Log {
         self.before_cut(self.view.earliest_offset())
     }
 
-    /// An offset, or the announced truncation if that is lower. No checkpoint may say more.
+    /// An offset, or the limit of an announced or unfinished truncation if that is lower. No checkpoint may say more.
     pub fn before_cut(&self, offset: Offset) -> Offset {
-        self.durability.before_cut(offset)
+        let limit = self.unfinished.as_ref().and_then(Unfinished::checkpoint_limit);
+        self.durability
+            .before_cut(limit.map_or(offset, |limit| offset.min(limit)))
     }
 
     /// The offset below which every transaction has ended, by markers below the high watermark (rule 37).

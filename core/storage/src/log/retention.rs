@@ -169,6 +169,10 @@ impl Log {
     /// Nothing is read: a segment whose age is not known stays. [`LogReader::learn_ages`](super::LogReader::learn_ages) comes
     /// first, without the log's lock.
     pub fn delete_old_segments(&mut self, now_ms: i64, high_watermark: Offset) -> io::Result<usize> {
+        if self.durability.is_to_be_cut() {
+            // The truncation could become a full one, for which the checkpoints were not prepared.
+            return Ok(0);
+        }
         let is_due = self.is_due_for_upload(now_ms, high_watermark) || self.is_due_for_compaction(now_ms);
         if is_due && self.state == WriteState::Sound {
             self.clear_leftovers()?;

@@ -30,7 +30,20 @@ enum Rest {
     /// These segments go, and what the last that stays has from a position on.
     End { newer: Vec<Arc<Segment>>, position: u64 },
     /// Everything goes; the log starts again at an offset.
-    Everything(Arc<RemoteState>),
+    Everything {
+        state: Arc<RemoteState>,
+        checkpoint_limit: Offset,
+    },
+}
+
+impl Unfinished {
+    /// Where the log would open after a crash, if its segments may already be deleted.
+    pub(super) fn checkpoint_limit(&self) -> Option<Offset> {
+        match self.rest {
+            Rest::End { .. } => None,
+            Rest::Everything { checkpoint_limit, .. } => Some(checkpoint_limit),
+        }
+    }
 }
 
 impl Log {
@@ -38,12 +51,7 @@ impl Log {
     pub(crate) fn truncate_to(&mut self, offset: Offset, now_ms: i64) -> Result<(), ReadError> {
         self.end_cleaning()?;
         self.clear_leftovers()?;
-        let first = self
-            .view
-            .segments
-            .first()
-            .map_or(Offset::ZERO, |segment| segment.base_offset());
-        if offset < first {
+        if offset < self.first_base_offset() {
             return Ok(self.truncate_fully_and_start_at(offset.max(Offset::ZERO), now_ms)?);
         }
         if offset < self.view.log_end_offset {
@@ -51,6 +59,11 @@ impl Log {
         }
         self.cut_epochs()?;
         Ok(())
+    }
+
+    pub(super) fn first_base_offset(&self) -> Offset {
+        let first = self.view.segments.first();
+        first.map_or(Offset::ZERO, |segment| segment.base_offset())
     }
 
     /// Removes everything; the log starts again at `offset`.
@@ -66,7 +79,10 @@ impl Log {
     /// Removes everything; the log starts again behind remote records.
     pub(super) fn truncate_fully_and_resume(&mut self, state: RemoteState, now_ms: i64) -> io::Result<()> {
         self.end_cleaning()?;
-        let rest = Rest::Everything(Arc::new(state));
+        let rest = Rest::Everything {
+            state: Arc::new(state),
+            checkpoint_limit: self.start_to_note(),
+        };
         self.unfinished = Some(Unfinished { rest, now_ms });
         self.finish_cut()
     }
@@ -145,7 +161,7 @@ impl Log {
         };
         let finished = match rest {
             Rest::End { newer, position } => self.remove_end(&newer, position, now_ms),
-            Rest::Everything(state) => self.remove_everything(&state, now_ms),
+            Rest::Everything { state, .. } => self.remove_everything(&state, now_ms),
         };
         match &finished {
             Ok(()) => self.unfinished = None,

@@ -358,8 +358,12 @@ impl LogDir {
         {
             return Ok(None);
         }
+        let limit = *cut.checkpoint_limit;
         for file in self.checkpoint_files.all() {
-            file.lower(&*self.disk, &self.path, &cut.topic_partition, *cut.offset)?;
+            file.lower(&*self.disk, &self.path, &cut.topic_partition, limit)?;
+        }
+        if cut.is_full && limit > Offset::ZERO {
+            self.write_offset(&self.checkpoint_files.log_starts, &cut.topic_partition, limit)?;
         }
         Ok(Some(CutTicket {
             cut,

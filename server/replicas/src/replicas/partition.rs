@@ -1,6 +1,6 @@
 //! A partition that this broker hosts: its replica behind a lock, and the log directory it lies in.
 //!
-//! Nobody waits for a disk while holding the lock. Those who are woken are woken after the lock is let go of.
+//! Appends and truncations hold the lock while they write. Waiters are woken after it is released.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, Ordering};

@@ -10,7 +10,7 @@ use super::support::*;
 use crate::checkpoint::OffsetMap;
 use crate::log::*;
 use crate::log_dir::LogDir;
-use disk::{Disk, SimDisk};
+use disk::{Disk, SimDisk, SimFaults};
 
 fn open(disk: &SimDisk) -> LogDir {
     LogDir::open(Arc::new(disk.clone()), Path::new("/data")).unwrap()
@@ -125,4 +125,120 @@ fn after_a_cut_below_the_start(upkeep: impl Fn(&LogDir, OffsetMap)) {
 fn what_is_appended_after_a_cut_below_the_start_survives_a_crash() {
     after_a_cut_below_the_start(|_, _| {});
     after_a_cut_below_the_start(|dir, noted| dir.write_log_start_offsets(|| noted).unwrap());
+}
+
+/// Writes the checkpoints of a log whose records are all committed, except that of its start.
+fn checkpoint_end(dir: &LogDir, log: &Log) {
+    let only = |offset| OffsetMap::from([(log.topic_partition().clone(), offset)]);
+    dir.write_high_watermarks(|| only(log.before_cut(log.synced_offset())))
+        .unwrap();
+    dir.write_recovery_points(|| only(log.flushed_offset())).unwrap();
+}
+
+fn assert_crash_reports_no_loss(disk: &SimDisk, dir: LogDir, log: Log) {
+    let (place, config) = (log.place.clone(), log.config.clone());
+    drop((log, dir));
+    disk.crash();
+    let all = open(disk).checkpoints().unwrap();
+    let [start, recovery_point, high_watermark] =
+        [all.log_start_offsets, all.recovery_points, all.high_watermarks].map(|offsets| {
+            offsets
+                .get(&place.topic_partition)
+                .copied()
+                .unwrap_or(Offset::ZERO)
+        });
+    let checkpoint = LogCheckpoint {
+        log_start_offset: start,
+        ..checkpoint_at(recovery_point.0, Shutdown::Unclean)
+    };
+    let (log, _) = Log::open(place, checkpoint, config, NOW).unwrap();
+    let end = log.log_end_offset();
+    assert!(end >= high_watermark, "ends at {end}, below {high_watermark}");
+    assert!(end >= recovery_point, "ends at {end}, below {recovery_point}");
+}
+
+/// Cuts the power at each disk call of a truncation that is announced at an offset.
+fn crash_at_each_step(
+    prepare: impl Fn(&SimDisk) -> Log,
+    offset: Offset,
+    truncate: impl Fn(&mut Log, CutTicket<'_>) -> Result<(), ReadError>,
+) {
+    for calls in 0.. {
+        let disk = SimDisk::new(calls);
+        let dir = open(&disk);
+        let mut log = prepare(&disk);
+        sync(&mut log);
+        checkpoint_end(&dir, &log);
+        let ticket = dir.begin_cut(None, || log.announce_cut(offset)).unwrap();
+        checkpoint_end(&dir, &log);
+        disk.cut_power_after(calls);
+        let is_done = truncate(&mut log, ticket.unwrap()).is_ok();
+        assert_crash_reports_no_loss(&disk, dir, log);
+        if is_done {
+            break;
+        }
+    }
+}
+
+#[test]
+fn a_crash_in_a_full_truncation_after_retention_reports_no_loss() {
+    let prepare = |disk: &SimDisk| {
+        let mut log = filled(disk, 10);
+        assert!(log.set_log_start_offset(Offset(4)));
+        log
+    };
+    crash_at_each_step(prepare, Offset(4), |log, ticket| {
+        log.restart_at(ticket, Offset(50), NOW)
+    });
+}
+
+#[test]
+fn a_crash_in_a_truncation_below_the_local_segments_reports_no_loss() {
+    for remote_start in [0, 10] {
+        let prepare = |disk: &SimDisk| {
+            let tier = Some(crate::TierConfig::default());
+            let mut log = create(disk, crate::LogConfig { tier, ..small() });
+            let remote = RemoteState {
+                log_start_offset: Offset(remote_start),
+                offset: Offset(100),
+                ..RemoteState::default()
+            };
+            log.truncate_fully_and_resume(remote, NOW).unwrap();
+            fill(&mut log, 10, "old");
+            log
+        };
+        crash_at_each_step(prepare, Offset(50), |log, ticket| {
+            log.truncate(ticket, NOW)?;
+            assert_eq!(log.log_end_offset(), Offset(50));
+            Ok(())
+        });
+    }
+}
+
+#[test]
+fn a_checkpoint_during_a_full_truncation_on_a_full_disk_reports_no_loss() {
+    let disk = SimDisk::new(1);
+    let dir = open(&disk);
+    let mut log = filled(&disk, 10);
+    let ticket = dir.begin_cut(None, || log.announce_cut(Offset::ZERO)).unwrap();
+    disk.set_faults(SimFaults {
+        capacity: 0,
+        ..SimFaults::default()
+    });
+    assert!(log.restart_at(ticket.unwrap(), Offset(50), NOW).is_err());
+    disk.set_faults(SimFaults::default());
+    checkpoint_end(&dir, &log);
+    assert_crash_reports_no_loss(&disk, dir, log);
+}
+
+#[test]
+fn retention_waits_for_an_announced_truncation() {
+    let disk = SimDisk::new(1);
+    let dir = open(&disk);
+    let mut log = filled(&disk, 100);
+    let ticket = dir.begin_cut(None, || log.announce_cut(Offset(3))).unwrap();
+    assert!(log.set_log_start_offset(Offset(99)));
+    assert_eq!(log.delete_old_segments(NOW, Offset(100)).unwrap(), 0);
+    drop(ticket);
+    assert!(log.delete_old_segments(NOW, Offset(100)).unwrap() > 0);
 }
