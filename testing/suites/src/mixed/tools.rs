@@ -11,9 +11,11 @@ use anyhow::{Context as _, Result, ensure};
 use harness::program::note;
 use harness::script::Script;
 
-/// A short life is cheaper without the optimizing compiler and the verifier. Logs have the time of `commands.log`.
+/// A short life is cheaper without the optimizing compiler and the verifier. Logs have the time of `commands.log`, and name
+/// each producer's transaction coordinator.
 pub(super) const JAVA_OPTIONS: &str = "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:+UnlockDiagnosticVMOptions \
     -XX:-BytecodeVerificationRemote -XX:-UsePerfData -Xmn48m \
+    -Dorg.slf4j.simpleLogger.log.org.apache.kafka.clients.producer.internals.TransactionManager=info \
     -Dorg.slf4j.simpleLogger.showDateTime=true -Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS";
 /// How much of what a tool printed is kept in the log.
 const NOTED_MAX: usize = 3000;
