@@ -24,7 +24,7 @@ pub(super) fn spread(cluster: &mut Cluster) -> Result<()> {
     let row =
         |it: &Partition| json!({"topic": it.topic, "partition": it.index, "replicas": alternating(it.index)});
     let rows: Vec<Value> = cluster.wait_until_in_sync()?.iter().map(row).collect();
-    execute(cluster, &json!({"version": 1, "partitions": rows}).to_string())?;
+    reassign(cluster, &json!({"version": 1, "partitions": rows}).to_string())?;
     let all = cluster.elect_preferred()?;
     let astray = all.iter().find(|it| it.replicas != alternating(it.index));
     ensure!(astray.is_none(), "the plan is done, and there is {astray:?}");
@@ -48,7 +48,7 @@ pub(super) fn gather(cluster: &mut Cluster, kind: Kind) -> Result<()> {
     );
     let printed = at_length(|| cluster.tool(TOOL, &words))?;
     let mut behind = printed.lines().skip_while(|line| !line.starts_with("Proposed"));
-    execute(
+    reassign(
         cluster,
         behind
             .find(|line| line.starts_with('{'))
@@ -60,6 +60,40 @@ pub(super) fn gather(cluster: &mut Cluster, kind: Kind) -> Result<()> {
         .find(|it| it.replicas.iter().any(|id| Kind::of(*id) != kind));
     ensure!(astray.is_none(), "the plan is done, and there is {astray:?}");
     Ok(())
+}
+
+/// Executes a plan. Kafka's transaction coordinators move by an election first, as the migration guide advises: Kafka resigns
+/// them only after deleting its logs, and meanwhile fences producers (`peers/mixed/FencedByMove.java`). Ours get no such help.
+fn reassign(cluster: &mut Cluster, plan: &str) -> Result<()> {
+    let rows = handovers(&cluster.wait_until_in_sync()?, plan)?;
+    if !rows.is_empty() {
+        execute(cluster, &json!({"version": 1, "partitions": rows}).to_string())?;
+        cluster.elect_preferred()?;
+    }
+    execute(cluster, plan)
+}
+
+/// The plan's rows that would remove a current or preferred coordinator of Kafka's, extended to keep all current replicas.
+fn handovers(all: &[Partition], plan: &str) -> Result<Vec<Value>> {
+    let plan: Value = serde_json::from_str(plan)?;
+    let planned = plan["partitions"]
+        .as_array()
+        .context("the plan has no partitions")?;
+    let mut rows = Vec::new();
+    for it in all.iter().filter(|it| it.topic == "__transaction_state") {
+        let row = planned
+            .iter()
+            .find(|row| row["topic"] == it.topic && row["partition"] == it.index);
+        let row = row.with_context(|| format!("the plan omits {}", it.name()))?;
+        let target: Vec<i32> = serde_json::from_value(row["replicas"].clone())?;
+        let mut leaders = it.replicas.first().into_iter().chain([&it.leader]);
+        if leaders.any(|id| Kind::of(*id) == Kind::Theirs && !target.contains(id)) {
+            let leaving = it.replicas.iter().filter(|id| !target.contains(id));
+            let replicas: Vec<_> = target.iter().chain(leaving).collect();
+            rows.push(json!({"topic": it.topic, "partition": it.index, "replicas": replicas}));
+        }
+    }
+    Ok(rows)
 }
 
 /// With a throttle, which the tool sets on brokers of both kinds and takes back.
