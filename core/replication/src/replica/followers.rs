@@ -70,11 +70,13 @@ impl<P, F: Clone> Replica<P, F> {
             if fetch.offset < start || fetch.offset > end {
                 return Err(FetchRefused::OutOfRange(fetch.offset));
             }
+            let is_compared = !self.ends_in_deleted_epoch(asked);
             if let Role::Leader(leading) = &mut self.role
                 && let Some(follower) = leading
                     .followers
                     .iter_mut()
                     .find(|it| it.member.id == asked.follower)
+                && (is_compared || follower.is_needed())
             {
                 follower.hear(asked, end);
             }
@@ -125,6 +127,15 @@ impl<P, F: Clone> Replica<P, F> {
             leader_epoch: self.log.epoch_of(start).unwrap_or(leader_epoch),
             end_offset: start,
         }))
+    }
+
+    /// Whether a follower has records that end at this log's start, in an epoch that is no longer known here. They may have
+    /// diverged, and it would serve them if it were elected. The response makes it drop them, so its next fetch counts.
+    fn ends_in_deleted_epoch(&self, asked: &FollowerFetch) -> bool {
+        let fetch = &asked.fetch;
+        fetch.offset == self.log.earliest_offset()
+            && fetch.offset > asked.log_start_offset.max(Offset::ZERO)
+            && fetch.last_fetched_epoch < self.log.epoch_of(fetch.offset)
     }
 
     /// Whether a follower that asks from an offset may be throttled: the watermark does not wait for it, and will not

@@ -285,7 +285,10 @@ impl<K: Ord + Clone> Session<K> {
             outcome.log_start_offset,
             outcome.tiered_end,
         ];
-        let must_tell = outcome.bytes > 0 || outcome.remarkable || slot.told != Some(offsets);
+        // Such a follower may be kept out of the ISR until it takes over the start, and may have discarded a response.
+        let lacks_start = slot.fetch.offset == outcome.log_start_offset
+            && (Offset::ZERO..outcome.log_start_offset).contains(&slot.fetch.log_start_offset);
+        let must_tell = outcome.bytes > 0 || outcome.remarkable || lacks_start || slot.told != Some(offsets);
         // An error is told again as long as it lasts, and the offsets once it is over.
         slot.told = (!outcome.remarkable).then_some(offsets);
         if outcome.is_idle() || outcome.bytes > 0 {

@@ -208,3 +208,24 @@ fn each_refusal_has_kafkas_code() {
     );
     assert_eq!(SessionError::TopicIds.code() as i16, 106);
 }
+
+#[test]
+fn a_follower_that_asks_again_from_the_log_start_is_told_that_start_again() {
+    let emptied = PartitionOutcome {
+        log_start_offset: Offset(5),
+        ..outcome(0, 5)
+    };
+    let mut session = session(&["a"]);
+    let told = [0, 0, 5, -1].map(|start| {
+        let log_start_offset = Offset(start);
+        session.put(
+            "a",
+            PartitionFetch {
+                log_start_offset,
+                ..fetch(5)
+            },
+        );
+        tell(&mut session, "a", &emptied)
+    });
+    assert_eq!(told, [true, true, false, false]);
+}

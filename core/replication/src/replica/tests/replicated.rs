@@ -735,6 +735,26 @@ fn uncommitted_records_of_an_earlier_epoch_that_end_where_the_leader_begins_are_
 }
 
 #[test]
+fn a_follower_that_diverged_below_the_leaders_start_joins_only_after_dropping_its_records() {
+    let mut stage = Stage::new();
+    stage.least = 1;
+    for (leader, epoch, in_sync) in [(0, 1, &[0, 1][..]), (1, 2, &[1])] {
+        stage.elect(leader, epoch, in_sync);
+        stage.append(leader).unwrap();
+        stage.sync(leader);
+    }
+    let leader = &mut stage.nodes[1].replica;
+    leader.delete_records(None, &mut stage.woken).unwrap();
+
+    stage.report(0);
+    stage.ask(1, &stage.question(0, false)).unwrap();
+    assert_eq!(stage.proposes(1), None);
+    assert_eq!(stage.fetch(0), Heard::Cut(1));
+    stage.fetch(0);
+    assert_eq!(stage.proposes(1), Some(vec![1, 0]));
+}
+
+#[test]
 fn only_a_follower_that_the_watermark_does_not_wait_for_may_be_throttled() {
     let mut stage = Stage::new();
     stage.least = 1;

@@ -197,7 +197,7 @@ impl Stage {
                 self.cut(follower, question.fetch.offset);
                 Heard::Cut(question.fetch.offset.0)
             }
-            Err(FollowRefused::CompactedPast(start)) => {
+            Err(FollowRefused::CompactedPast(start) | FollowRefused::Uncompared(start)) => {
                 self.restart_at(follower, start);
                 Heard::Cut(start.0)
             }
