@@ -11,6 +11,7 @@ use serde_json::{Value, json};
 use super::cluster::{Cluster, Kind, at_length};
 
 const TOOL: &str = "kafka-reassign-partitions";
+const TRANSACTION_STATE: &str = "__transaction_state";
 
 /// The kinds take turns in each list of replicas, so that the next after a leader is of the other kind.
 fn alternating(index: i32) -> [i32; 3] {
@@ -68,9 +69,27 @@ fn reassign(cluster: &mut Cluster, plan: &str) -> Result<()> {
     let rows = handovers(&cluster.wait_until_in_sync()?, plan)?;
     if !rows.is_empty() {
         execute(cluster, &json!({"version": 1, "partitions": rows}).to_string())?;
-        cluster.elect_preferred()?;
+        at_length(|| elect_coordinators(cluster))?;
     }
     execute(cluster, plan)
+}
+
+/// Succeeds once every node sees the preferred replicas as the transaction coordinators.
+fn elect_coordinators(cluster: &Cluster) -> Result<()> {
+    cluster.tool(
+        "kafka-leader-election",
+        "--election-type preferred --all-topic-partitions",
+    )?;
+    for id in cluster.nodes.ids() {
+        for it in cluster.nodes.check_in_sync(id)?.partitions {
+            let is_preferred = it.replicas.first() == Some(&it.leader);
+            ensure!(
+                is_preferred || it.topic != TRANSACTION_STATE,
+                "node {id} has {it:?}"
+            );
+        }
+    }
+    Ok(())
 }
 
 /// The plan's rows that would remove a current or preferred coordinator of Kafka's, extended to keep all current replicas.
@@ -80,7 +99,7 @@ fn handovers(all: &[Partition], plan: &str) -> Result<Vec<Value>> {
         .as_array()
         .context("the plan has no partitions")?;
     let mut rows = Vec::new();
-    for it in all.iter().filter(|it| it.topic == "__transaction_state") {
+    for it in all.iter().filter(|it| it.topic == TRANSACTION_STATE) {
         let row = planned
             .iter()
             .find(|row| row["topic"] == it.topic && row["partition"] == it.index);
