@@ -228,8 +228,11 @@ impl World {
                 .replicas
                 .iter()
                 .filter(|it| newest.cluster.is_active(**it));
+            // Any of them may be the last to stay eligible.
+            let others = || may_lead().filter(|other| **other != id);
             may_lead().chain(may_join).all(serves)
-                && may_lead().any(|other| *other != id && self.would_vouch(*other))
+                && others().next().is_some()
+                && others().all(|other| self.would_vouch(*other))
         })
     }
 
