@@ -52,7 +52,7 @@ pub use config::{CleanupPolicy, CompressedCheck, LogConfig};
 pub use copy::{COUNTED_EARLY, CopyStep, LogCopy, LogToCopy, MoveError, WholeCopy};
 pub use cut::{AnnouncedCut, CutTicket};
 use deferral::Deferral;
-use disk::Disk;
+use disk::{Disk, Shortage};
 use durability::Durability;
 pub use durability::Unsynced;
 pub use open::{Inspected, Known, LogCheckpoint, LogPlace, RecoveryReport};
@@ -249,6 +249,15 @@ impl Log {
         self.state = WriteState::Offline;
     }
 
+    /// Takes the log offline. The returned error is never a [`Shortage`]: the caller must fail the directory, not retry.
+    fn fail(&mut self, error: io::Error) -> io::Error {
+        self.set_offline();
+        match Shortage::behind(&error) {
+            Some(_) => io::Error::other(error),
+            None => error,
+        }
+    }
+
     /// A clean end: everything durable, indexes trimmed, a producer snapshot at the end (rule 30).
     pub fn close(self) -> io::Result<()> {
         let closing = self.begin_close()?;
@@ -285,9 +294,13 @@ impl Log {
         self.remove_orphan()?;
         self.abandon_leap()?;
         if self.state == WriteState::Torn {
-            if let Err(error) = self.active().cut_to_size() {
-                self.state = WriteState::Offline;
-                return Err(error);
+            let active = self.active();
+            match active.write_deferred() {
+                // They stay deferred, so unlike the sync below this can be retried.
+                Err(error) if Shortage::behind(&error).is_some() => return Err(error),
+                written => written
+                    .and_then(|()| active.cut_to_size())
+                    .map_err(|error| self.fail(error))?,
             }
             self.state = WriteState::Sound;
         }

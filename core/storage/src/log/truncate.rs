@@ -151,7 +151,13 @@ impl Log {
         }
         let now_ms = active.created_ms();
         self.end_cleaning()?;
-        self.cut_at(end, now_ms).map_err(ReadError::into_io)
+        match self.cut_at(end, now_ms).map_err(ReadError::into_io) {
+            // A log with an unfinished truncation is not synced, so a checkpoint would free what only the journal has.
+            Err(error) if self.unfinished.is_some() && self.durability.needs_journal() => {
+                Err(self.fail(error))
+            }
+            truncated => truncated,
+        }
     }
 
     /// Does what is left of a cut. A failure of the disk puts the log out of use.

@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use disk::{Disk, SimDisk};
+use disk::{Disk, SimDisk, SimFaults};
 use model::{Offset, Uuid};
 
 use super::support::*;
@@ -93,4 +93,26 @@ fn a_late_sync_writes_nothing_into_a_directory_that_was_released() {
     assert!(dir.release());
     assert!(unsynced.sync().is_err());
     assert_eq!(stored_bytes(&disk, &log), stored);
+}
+
+#[test]
+fn a_log_whose_deferred_bytes_found_no_space_takes_appends_once_there_is_some() {
+    let disk = SimDisk::new(1);
+    let (_dir, mut log) = deferring(&disk);
+    log.roll_to(Offset(8), NOW).unwrap();
+    append(&mut log, &batch(&["deferred"]));
+    disk.set_faults(SimFaults {
+        capacity: 0,
+        ..SimFaults::default()
+    });
+    log.note_fetch();
+    let next = super::mirrored::forged(&batch(&["cached"]), |it| it.base_offset = Offset(9));
+    for _ in 0..3 {
+        let appended = log.append_as_follower(&next, NOW);
+        assert!(matches!(appended, Err(AppendError::Disk(_))), "{appended:?}");
+    }
+    disk.set_faults(SimFaults::default());
+    log.append_as_follower(&next, NOW).unwrap();
+    sync(&mut log);
+    assert_eq!(contents(&log).len(), 10);
 }

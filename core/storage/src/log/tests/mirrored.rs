@@ -45,7 +45,7 @@ fn at(batches: &[&[i64]]) -> Bytes {
     batches.collect::<Vec<_>>().concat().into()
 }
 
-fn forged(batch: &Bytes, change: impl FnOnce(&mut BatchHeader)) -> Bytes {
+pub(super) fn forged(batch: &Bytes, change: impl FnOnce(&mut BatchHeader)) -> Bytes {
     let batch = Batch::parse(batch).unwrap();
     let (mut header, records) = (*batch.header(), batch.stored_records());
     change(&mut header);
@@ -274,6 +274,38 @@ fn a_leap_whose_write_fails_is_taken_back() {
     copy(&mut log, &at(&[&[3]])).unwrap();
     sync(&mut log);
     assert_eq!(offsets(&reopen(&disk, small(), Shutdown::Unclean, 0).0), [1, 3]);
+}
+
+#[test]
+fn a_journaled_log_that_cannot_take_back_a_leap_does_not_pass_for_synced() {
+    let large = forged(&batch(&[&"a".repeat(500_000)]), |it| it.base_offset = Offset(FAR));
+    let is_offline = |seed: &u64| {
+        let disk = SimDisk::new(*seed);
+        let mut log = create(&disk, small());
+        sync(&mut log);
+        copy(&mut log, &at(&[&[1]])).unwrap();
+        log.mark_journaled(log.dirty().unwrap().tail().unwrap());
+        disk.set_faults(SimFaults {
+            capacity: disk.used() + 100_000,
+            ..SimFaults::default()
+        });
+        assert!(copy(&mut log, &large).is_err());
+        disk.set_faults(SimFaults {
+            open_errors: 200_000,
+            ..SimFaults::default()
+        });
+        if let Err(AppendError::Disk(error)) = copy(&mut log, &at(&[&[3]])) {
+            assert_eq!(
+                disk::Shortage::behind(&error).is_none(),
+                log.is_offline(),
+                "{error}"
+            );
+        }
+        // A journal checkpoint takes any other log as durable in its files.
+        assert!(log.dirty().is_some() || log.is_offline());
+        log.is_offline()
+    };
+    assert!((0..20).filter(is_offline).count() > 0);
 }
 
 #[test]
