@@ -122,6 +122,13 @@ mod tests {
     }
 
     #[test]
+    fn seeds_that_failed_a_campaign_are_clean() {
+        for seed in [117_283, 126_716, 147_422, 208_473, 218_173, 219_580] {
+            some_seeds(3, seed..seed + 1);
+        }
+    }
+
+    #[test]
     fn one_seed_run_twice_gives_equal_traces() {
         for seed in [3, 14, 15] {
             assert_eq!(

@@ -345,10 +345,9 @@ impl Witness {
     ) -> Result<usize, Violation> {
         let (tp, log) = (&key.topic_partition, hosted.replica.log());
         let committed = self.committed.entry(key.clone()).or_default();
-        let epoch = hosted
-            .replica
-            .known_leader()
-            .map_or(LeaderEpoch::NONE, |(_, epoch)| epoch);
+        // A leader's last sync before it stops may commit records. They are first seen after its restart, without a role.
+        let epoch = hosted.replica.known_leader().map(|(_, epoch)| epoch);
+        let epoch = epoch.or(log.latest_epoch()).unwrap_or(LeaderEpoch::NONE);
         // A leader has everything that was committed before its epoch; others have what is below their own high watermark.
         let due = committed.iter().take_while(|it| it.said_in <= epoch).count();
         let upto = index(now.high_watermark).max(if now.leads.is_some() { due } else { 0 });

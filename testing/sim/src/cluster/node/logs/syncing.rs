@@ -310,7 +310,7 @@ impl Logs {
             members
                 .partitions
                 .values()
-                .any(|it| it.key == *key && it.replica.is_offline())
+                .any(|it| it.key == *key && it.replica.log().is_offline())
         };
         journal
             .advance(&flush, is_offline)
