@@ -12,7 +12,7 @@ use rustix::fs::{FlockOperation, OFlags};
 use rustix::io::Errno;
 use wire::FileSource;
 
-use super::{DirEntry, DirLock, Disk, DiskFile, UNCACHED_ALIGNMENT, aligned_buffer};
+use super::{DirEntry, DirLock, Disk, DiskFile, Shortage, UNCACHED_ALIGNMENT, aligned_buffer};
 
 /// The most slices one `pwritev` takes (`IOV_MAX`).
 const SLICES_AT_ONCE: usize = 1024;
@@ -61,6 +61,15 @@ fn errno(error: &io::Error) -> Option<Errno> {
     error.raw_os_error().map(Errno::from_raw_os_error)
 }
 
+/// A failed sync is never a [`Shortage`], which callers retry. NFS and thin volumes can report `ENOSPC` here, once, and the
+/// next sync succeeds without the data (rule 109).
+fn sync_error(error: io::Error) -> io::Error {
+    match Shortage::behind(&error) {
+        Some(_) => io::Error::other(error),
+        None => error,
+    }
+}
+
 /// The lock file: open since before anything was written, so that the system owes it every error since.
 struct RealLock {
     file: File,
@@ -77,7 +86,9 @@ impl Drop for RealLock {
 
 impl DirLock for RealLock {
     fn sync_file_system(&self) -> io::Result<()> {
-        platform::current().sync_file_system(&self.file)
+        platform::current()
+            .sync_file_system(&self.file)
+            .map_err(sync_error)
     }
 
     fn reports_failures(&self) -> bool {
@@ -156,15 +167,17 @@ impl DiskFile for RealFile {
     }
 
     fn sync_data(&self) -> io::Result<()> {
-        self.0.sync_data()
+        self.0.sync_data().map_err(sync_error)
     }
 
     fn write_back(&self, range: Range<u64>) -> io::Result<()> {
-        platform::current().write_back(self.0.as_fd(), range)
+        platform::current()
+            .write_back(self.0.as_fd(), range)
+            .map_err(sync_error)
     }
 
     fn reload(&self, position: u64) -> io::Result<()> {
-        self.0.sync_data()?;
+        self.sync_data()?;
         // Pages are clean now: this drops them.
         platform::current().evict(self.0.as_fd(), position)
     }
@@ -263,7 +276,7 @@ impl Disk for RealDisk {
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
         let folder = OFlags::DIRECTORY.bits().cast_signed();
         let dir = OpenOptions::new().read(true).custom_flags(folder).open(dir)?;
-        dir.sync_all()
+        dir.sync_all().map_err(sync_error)
     }
 
     fn lock_dir(&self, dir: &Path) -> io::Result<Option<Box<dyn DirLock>>> {
@@ -293,6 +306,15 @@ mod tests {
     use std::os::unix::net::UnixListener;
 
     use super::*;
+
+    #[test]
+    fn a_sync_error_keeps_its_message_and_is_no_shortage() {
+        for errno in [Errno::NOSPC, Errno::DQUOT, Errno::NOMEM, Errno::AGAIN, Errno::IO] {
+            let error = sync_error(errno.into());
+            assert_eq!(Shortage::behind(&error), None, "{errno}");
+            assert_eq!(error.to_string(), errno.to_string());
+        }
+    }
 
     #[test]
     fn a_lock_ends_with_its_holder_though_a_child_has_the_descriptor() {
