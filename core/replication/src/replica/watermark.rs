@@ -59,7 +59,13 @@ impl<P, F: Clone> Replica<P, F> {
         self.advance(woken);
     }
 
-    /// Another `durability` from now on. The watermark never moves back.
+    /// See [`storage::Log::forbid_deferral`].
+    pub fn forbid_deferral(&mut self) -> std::io::Result<()> {
+        self.log.forbid_deferral()
+    }
+
+    /// Another `durability` from now on. The watermark never moves back. A change to the page cache takes the replica offline
+    /// if deferred appends cannot be written: call [`Replica::forbid_deferral`] first to get the error instead.
     pub fn set_durability(&mut self, durability: Durability, woken: &mut Vec<Woken<P, F>>) {
         // Deferred records must not count before they are written.
         if durability == Durability::PageCache && self.log.forbid_deferral().is_err() {

@@ -33,6 +33,8 @@ use super::waiting::{HostedReplica, ProduceToken, Wakes, WatchToken, wake};
 
 /// So many appended bytes count as certainly in the page cache.
 const WARM_BYTES: usize = 256 << 20;
+const KEEPS_FSYNC: &str =
+    "this partition acknowledges records only after fsync until the topic configuration changes";
 
 /// One replica of this broker.
 pub struct HostedPartition {
@@ -512,16 +514,16 @@ impl HostedPartition {
         let config = &permitted(&mut self.early.lock(), config);
         drop(stays);
         let mut woken = Wakes::new();
-        let sync_need = {
+        let (applied, sync_need) = {
             let mut state = self.lock();
-            state.config = config.clone();
-            if let Some(replica) = state.replica.as_mut() {
-                replica.set_log_config(Arc::new(config.log.clone()));
-                replica.set_durability(config.durability, &mut woken);
-            }
-            state.need_of_change()
+            (state.set_config(config, &mut woken), state.need_of_change())
         };
         wake(woken);
+        if let Err(error) = applied {
+            let name = &self.topic_partition;
+            tracing::warn!("{name}: cannot write buffered appends: {error}; {KEEPS_FSYNC}");
+            self.dir().write_failed(name, &error);
+        }
         self.dir().queue_for_sync(self, sync_need);
         self.clean_again();
         if let Some(tier) = self.tier.get().filter(|_| config.tier.is_none()) {
@@ -626,11 +628,11 @@ fn permitted(early: &mut EarlyMark, config: &Arc<TopicConfig>) -> Arc<TopicConfi
     let Err(error) = early.permit(config.durability) else {
         return Arc::clone(config);
     };
-    tracing::warn!(
-        "cannot write {}: {error}; this partition acknowledges records only after fsync until the topic \
-         configuration changes",
-        early.path().display()
-    );
+    tracing::warn!("cannot write {}: {error}; {KEEPS_FSYNC}", early.path().display());
+    with_fsync(config)
+}
+
+fn with_fsync(config: &TopicConfig) -> Arc<TopicConfig> {
     Arc::new(TopicConfig {
         durability: Durability::Fsync,
         ..TopicConfig::clone(config)
@@ -638,6 +640,23 @@ fn permitted(early: &mut EarlyMark, config: &Arc<TopicConfig>) -> Arc<TopicConfi
 }
 
 impl State {
+    /// Applies a topic configuration. If deferred appends cannot be written, it applies all but `durability`.
+    fn set_config(&mut self, config: &Arc<TopicConfig>, woken: &mut Wakes) -> std::io::Result<()> {
+        self.config = config.clone();
+        let Some(replica) = self.replica.as_mut() else {
+            return Ok(());
+        };
+        replica.set_log_config(Arc::new(config.log.clone()));
+        if config.durability == Durability::PageCache
+            && let Err(error) = replica.forbid_deferral()
+        {
+            self.config = with_fsync(config);
+            return Err(error);
+        }
+        replica.set_durability(config.durability, woken);
+        Ok(())
+    }
+
     /// Whether `flush.ms` runs.
     fn waits_for_flush(&self) -> bool {
         self.replica.is_some() && self.unsynced_since_ms.is_some() && self.config.flush_ms < i64::MAX

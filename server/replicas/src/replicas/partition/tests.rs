@@ -1,8 +1,11 @@
-//! Who waits for the syncs of a partition.
+//! When a partition's syncs are urgent, and how it handles write errors outside an append.
+
+use broker_runtime::clock::now_ms;
+use storage::{SimDisk, SimFaults};
 
 use super::super::fixture::Fixture;
 use super::*;
-use crate::replicas::fixture::append;
+use crate::replicas::fixture::{append, append_value, batch};
 
 /// Who would wait for an append, and for a new watch.
 fn needs(partition: &Arc<HostedPartition>, acks: Acks) -> (SyncNeed, SyncNeed) {
@@ -25,4 +28,62 @@ fn a_sync_is_urgent_where_somebody_waits() {
         (SyncNeed::Patient, SyncNeed::Waiting)
     );
     assert_eq!(needs(&cached, Acks::All), (SyncNeed::None, SyncNeed::None));
+}
+
+/// A partition that nothing writes or syncs in the background.
+fn orders_on(disk: &SimDisk) -> (Fixture, Arc<HostedPartition>) {
+    let mut fixture = Fixture::on(Arc::new(disk.clone()), &[]);
+    fixture.replicas().upkeep.stop.call();
+    fixture.topic("orders", 1, &[]);
+    let orders = fixture.replicas().partition("orders", 0).unwrap();
+    orders.never_sync();
+    (fixture, orders)
+}
+
+fn capacity(capacity: u64) -> SimFaults {
+    SimFaults {
+        capacity,
+        ..SimFaults::default()
+    }
+}
+
+#[test]
+fn a_leader_whose_deferred_appends_do_not_fit_stays_online_with_fsync() {
+    let disk = SimDisk::new(1);
+    let (mut fixture, orders) = orders_on(&disk);
+    orders.dir().log_dir().write_buffers().set_limit(8, 1 << 20);
+    let large = batch(&vec![7; 300_000]);
+    orders
+        .append_internal(&large, Origin::Client, now_ms(), drop)
+        .unwrap();
+    assert!(orders.look(|it| it.log().has_deferred()));
+
+    disk.set_faults(capacity(100_000));
+    fixture.set("orders", "durability", "pagecache");
+    assert!(orders.look(|it| it.is_leader()));
+    assert!(orders.dir().is_full() && !orders.dir().is_failed());
+    assert_eq!(orders.config().durability, Durability::Fsync);
+    assert_eq!(orders.high_watermark(), Some(Offset(0)));
+
+    disk.set_faults(SimFaults::default());
+    fixture.set("orders", "retention.ms", "60000");
+    assert_eq!(orders.high_watermark(), Some(Offset(1)));
+}
+
+#[test]
+fn a_log_that_goes_offline_while_the_scrubber_rolls_it_fails_its_directory() {
+    let disk = SimDisk::new(1);
+    let (_fixture, orders) = orders_on(&disk);
+    append(&orders, Acks::Leader).unwrap();
+    disk.set_faults(capacity(0));
+    append_value(&orders, Acks::Leader, &[7; 10_000]).unwrap_err();
+    assert!(!orders.dir().is_failed());
+
+    disk.set_faults(SimFaults {
+        write_errors: 1_000_000,
+        ..SimFaults::default()
+    });
+    orders.seal_suspect(Offset(0));
+    assert!(orders.look(|it| it.log().is_offline()));
+    assert!(orders.dir().is_failed());
 }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
-use broker_runtime::clock::now_ms;
 use broker_runtime::metrics::Metrics;
 use model::{Offset, TopicPartition};
 use storage::{Check, Findings, RepairError, SealedSegment};
@@ -168,10 +167,7 @@ impl Scrubber {
             partition.forget_damage(base);
             return ControlFlow::Break(());
         }
-        if let Some(Err(error)) = partition.with_files(|replica, _| replica.seal_suspect(base, now_ms())) {
-            let name = partition.topic_partition();
-            tracing::warn!("{name}: segment {base} may be corrupt and cannot be rolled yet: {error}");
-        }
+        partition.seal_suspect(base);
         let Some(sealed) = partition.sealed_segment(base) else {
             return ControlFlow::Continue(());
         };

@@ -1,7 +1,7 @@
 //! Scrubbing: a thread for each log directory reads its segments back, pass after pass, and has damage repaired.
 //!
 //! Between passes it sleeps until something is due. What a reader has stumbled over comes before the pass, also where passes
-//! are switched off. Nothing that it finds puts a directory out of use.
+//! are switched off. Corruption never takes a directory offline, but a failed roll can, as in an append.
 
 mod case;
 mod copies;
@@ -15,6 +15,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use broker_config::ScrubberConfig;
+use broker_runtime::clock::now_ms;
 use broker_runtime::log_limit::LogLimit;
 use broker_runtime::metrics::Metrics;
 use model::{Offset, TopicPartition};
@@ -181,6 +182,15 @@ impl HostedPartition {
         });
         if let Some(holder) = holder.flatten() {
             self.suspect(holder.offsets().start);
+        }
+    }
+
+    /// Rolls the segment with that base offset, if it is the active one.
+    pub(super) fn seal_suspect(&self, base: Offset) {
+        if let Some(Err(error)) = self.with_files(|replica, _| replica.seal_suspect(base, now_ms())) {
+            let name = self.topic_partition();
+            tracing::warn!("{name}: segment {base} may be corrupt and cannot be rolled yet: {error}");
+            self.dir().write_failed(name, &error);
         }
     }
 
