@@ -109,7 +109,7 @@ impl Replicas {
                 .dir
                 .no_descriptor(&format!("log directory move of {name}"), cause);
         }
-        let is_of_disk = cause.raw_os_error().is_some() && cause.kind() != io::ErrorKind::NotFound;
+        let is_of_disk = is_disk_error(cause);
         match error {
             // The next turn sees to it.
             _ if partition.home.is_deleted() => return,
@@ -188,5 +188,26 @@ impl Replicas {
                 .unwanted
                 .retain(|other| !Arc::ptr_eq(other, &future));
         }
+    }
+}
+
+/// Whether the system reported a failure of the disk. A failed sync can wrap the system's error.
+fn is_disk_error(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|it| it.downcast_ref()).unwrap_or(error);
+    cause.raw_os_error().is_some() && cause.kind() != io::ErrorKind::NotFound
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::io::Errno;
+
+    use super::*;
+
+    #[test]
+    fn a_sync_that_ran_out_of_space_is_a_disk_error() {
+        assert!(is_disk_error(&io::Error::other(io::Error::from(Errno::NOSPC))));
+        assert!(is_disk_error(&Errno::IO.into()));
+        assert!(!is_disk_error(&Errno::NOENT.into()));
+        assert!(!is_disk_error(&io::Error::other("the log was truncated")));
     }
 }

@@ -1,7 +1,7 @@
 //! When a partition's syncs are urgent, and how it handles write errors outside an append.
 
 use broker_runtime::clock::now_ms;
-use storage::{SimDisk, SimFaults};
+use storage::{Disk as _, SimDisk, SimFaults};
 
 use super::super::fixture::Fixture;
 use super::*;
@@ -48,7 +48,7 @@ fn capacity(capacity: u64) -> SimFaults {
 }
 
 #[test]
-fn a_leader_whose_deferred_appends_do_not_fit_stays_online_with_fsync() {
+fn a_durability_change_on_a_full_disk_keeps_fsync_and_reports_the_shortage() {
     let disk = SimDisk::new(1);
     let (mut fixture, orders) = orders_on(&disk);
     orders.dir().log_dir().write_buffers().set_limit(8, 1 << 20);
@@ -86,4 +86,17 @@ fn a_log_that_goes_offline_while_the_scrubber_rolls_it_fails_its_directory() {
     orders.seal_suspect(Offset(0));
     assert!(orders.look(|it| it.log().is_offline()));
     assert!(orders.dir().is_failed());
+}
+
+#[test]
+fn a_missing_active_segment_that_the_scrubber_meets_leaves_the_directory_online() {
+    let disk = SimDisk::new(1);
+    let (_fixture, orders) = orders_on(&disk);
+    append(&orders, Acks::Leader).unwrap();
+    orders.dir().sync_files(std::slice::from_ref(&orders));
+    assert_eq!(orders.with(|replica, _| replica.close_file()), Some(true));
+    let segment = orders.look(|it| it.log().dir().join("00000000000000000000.log"));
+    disk.remove_file(&segment).unwrap();
+    orders.seal_suspect(Offset(0));
+    assert!(!orders.dir().is_failed());
 }

@@ -1,7 +1,7 @@
 //! Scrubbing: a thread for each log directory reads its segments back, pass after pass, and has damage repaired.
 //!
 //! Between passes it sleeps until something is due. What a reader has stumbled over comes before the pass, also where passes
-//! are switched off. Corruption never takes a directory offline, but a failed roll can, as in an append.
+//! are switched off. Corruption never takes a directory offline, but a failed write can.
 
 mod case;
 mod copies;
@@ -190,7 +190,9 @@ impl HostedPartition {
         if let Some(Err(error)) = self.with_files(|replica, _| replica.seal_suspect(base, now_ms())) {
             let name = self.topic_partition();
             tracing::warn!("{name}: segment {base} may be corrupt and cannot be rolled yet: {error}");
-            self.dir().write_failed(name, &error);
+            if self.with(|replica, _| replica.log().is_offline()) == Some(true) {
+                self.dir().write_failed(name, &error);
+            }
         }
     }
 
