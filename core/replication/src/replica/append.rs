@@ -76,6 +76,7 @@ impl<P, F: Clone> Replica<P, F> {
         if self.is_read_replica() {
             return self.append_to_read_replica(&judged);
         }
+        self.finish_full_truncation().map_err(AppendError::from)?;
         match (acks, self.durability) {
             (Acks::All, Durability::Fsync) => self.log.allow_deferral(),
             _ => self.log.forbid_deferral().map_err(AppendError::from)?,

@@ -131,7 +131,7 @@ impl<P, F: Clone> Replica<P, F> {
         now_ms: i64,
         woken: &mut Vec<Woken<P, F>>,
     ) -> Result<Option<Appended>, FollowRefused> {
-        if !self.is_as_asked(asked) {
+        if !self.is_as_asked(asked) || self.finish_full_truncation().map_err(AppendError::from)? {
             return Err(FollowRefused::Overtaken);
         }
         let following = asked.0.leader_epoch;

@@ -18,6 +18,7 @@ mod compacted;
 mod isr;
 mod replicated;
 mod stage;
+mod truncation;
 
 type TestReplica = Replica<&'static str, &'static str>;
 type Wakes = Vec<Woken<&'static str, &'static str>>;

@@ -178,10 +178,7 @@ impl<P, F: Clone> Replica<P, F> {
         let resumed = self.log.resume_at(ticket, state, now_ms);
         self.was_cut(woken);
         resumed?;
-        if let Role::Leader(leading) = &mut self.role {
-            leading.epoch_start = state.offset;
-            self.log.begin_epoch(leading.leader_epoch);
-        }
+        self.restart_epoch();
         Ok(())
     }
 

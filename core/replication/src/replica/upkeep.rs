@@ -32,6 +32,11 @@ impl<P, F: Clone> Replica<P, F> {
     /// the number of segments, whose files wait for [`Replica::take_deleted`]. Goes by the ages that
     /// [`storage::LogReader::learn_ages`] has read.
     pub fn delete_old_segments(&mut self, now_ms: i64, woken: &mut Vec<Woken<P, F>>) -> io::Result<usize> {
+        // A recovering leader takes no append that would retry it. A tiered log must not move after adopting its manifest.
+        if self.log.config().tier.is_none() && self.finish_full_truncation()? {
+            self.recover();
+            self.advance(woken);
+        }
         let start_before = self.log.earliest_offset();
         let deleted = self.log.delete_old_segments(now_ms, self.high_watermark)?;
         if self.log.earliest_offset() != start_before {
@@ -93,7 +98,28 @@ impl<P, F: Clone> Replica<P, F> {
     /// Says that everything from an offset on will go: the beginning of [`storage::LogDir::begin_cut`].
     pub fn announce_cut(&mut self, offset: Offset) -> Result<AnnouncedCut, CutRefused> {
         self.check_cuttable()?;
+        if self.finish_full_truncation()? {
+            return Err(CutRefused::Overtaken);
+        }
         Ok(self.log.announce_cut(offset)?)
+    }
+
+    /// See [`storage::Log::finish_full_truncation`]. If it returns true, the caller's offsets are stale.
+    pub(super) fn finish_full_truncation(&mut self) -> io::Result<bool> {
+        let has_moved = self.log.finish_full_truncation()?;
+        if has_moved {
+            self.clamp_high_watermark();
+            self.restart_epoch();
+        }
+        Ok(has_moved)
+    }
+
+    /// A full truncation has removed the start of a leader's epoch.
+    pub(super) fn restart_epoch(&mut self) {
+        if let Role::Leader(leading) = &mut self.role {
+            leading.epoch_start = self.log.log_end_offset();
+            self.log.begin_epoch(leading.leader_epoch);
+        }
     }
 
     /// Cuts the log where another leader's has gone another way, and the watermark with it (rule 73). Whoever reads is told.
@@ -129,10 +155,14 @@ impl<P, F: Clone> Replica<P, F> {
     }
 
     pub(super) fn was_cut(&mut self, woken: &mut Vec<Woken<P, F>>) {
+        self.clamp_high_watermark();
+        self.watches.break_all(woken);
+    }
+
+    fn clamp_high_watermark(&mut self) {
         let (start, end) = (self.log.log_start_offset(), self.log.log_end_offset());
         self.high_watermark = self.high_watermark.min(end).max(start);
         self.bytes = AppendedBytes::default();
-        self.watches.break_all(woken);
     }
 
     /// What a leader has appended is its to keep.

@@ -173,6 +173,10 @@ impl Log {
             // The truncation could become a full one, for which the checkpoints were not prepared.
             return Ok(0);
         }
+        if self.has_unfinished_full_truncation() {
+            // A roll would finish it, and move the log without its replica's knowledge.
+            return Ok(0);
+        }
         let is_due = self.is_due_for_upload(now_ms, high_watermark) || self.is_due_for_compaction(now_ms);
         if is_due && self.state == WriteState::Sound {
             self.clear_leftovers()?;

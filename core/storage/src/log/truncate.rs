@@ -160,6 +160,21 @@ impl Log {
         }
     }
 
+    /// Finishes a full truncation that lacked space or descriptors, and returns whether there was one.
+    ///
+    /// Until then the log reports its old offsets, so call this before a write that is based on them.
+    pub fn finish_full_truncation(&mut self) -> io::Result<bool> {
+        if self.is_offline() || !self.has_unfinished_full_truncation() {
+            return Ok(false);
+        }
+        self.finish_cut().map(|()| true)
+    }
+
+    pub(super) fn has_unfinished_full_truncation(&self) -> bool {
+        let rest = self.unfinished.as_ref().map(|it| &it.rest);
+        matches!(rest, Some(Rest::Everything { .. }))
+    }
+
     /// Does what is left of a cut. A failure of the disk puts the log out of use.
     pub(super) fn finish_cut(&mut self) -> io::Result<()> {
         let Some(Unfinished { rest, now_ms }) = self.unfinished.clone() else {

@@ -106,6 +106,25 @@ fn a_follower_that_missed_a_tombstone_does_not_bring_the_key_back() {
     assert_eq!(stage.keys(1), ["a", "b"]);
 }
 
+#[test]
+fn a_failed_full_truncation_leaves_no_gap_under_a_leader_that_has_not_compacted() {
+    let mut stage = compacted();
+    stage.elect(0, 1, ALL);
+    stage.put(0, "kept", Some("v"));
+    stage.catch_up(1);
+    stage.elect(0, 2, &[0, 2]);
+    for key in ["a", "a", "b"] {
+        stage.put(0, key, Some("v"));
+    }
+    stage.catch_up(2);
+    // As after a response of broker 0, had that compacted.
+    stage.fail_to_restart_at(1, Offset(0));
+    stage.elect(2, 3, &[2]);
+    stage.catch_up(1);
+    assert_eq!(stage.proposes(2), Some(vec![2, 1]));
+    assert_eq!(stage.keys(1), ["kept", "a", "a", "b"]);
+}
+
 /// The leader has restarted without a checkpoint of its high watermark, which cannot advance below `min.insync.replicas`.
 fn with_a_stale_high_watermark(in_sync: &[usize]) -> Stage {
     let mut stage = deleted_while_away();

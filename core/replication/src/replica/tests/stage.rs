@@ -2,6 +2,7 @@
 //! controller decides is said by the test.
 
 use model::BrokerEpoch;
+use storage::SimFaults;
 
 use super::*;
 
@@ -201,6 +202,7 @@ impl Stage {
                 self.restart_at(follower, start);
                 Heard::Cut(start.0)
             }
+            Err(FollowRefused::Overtaken) => Heard::Cut(self.end(follower)),
             appended => {
                 appended.unwrap();
                 Heard::Records(spans(&fetched).len())
@@ -237,11 +239,28 @@ impl Stage {
     }
 
     fn restart_at(&mut self, id: usize, offset: Offset) {
+        self.restart_under(SimFaults::default(), id, offset).unwrap();
+    }
+
+    /// A full truncation that runs out of file descriptors, which are available again afterwards.
+    pub(super) fn fail_to_restart_at(&mut self, id: usize, offset: Offset) {
+        let faults = SimFaults {
+            open_errors: 1_000_000,
+            ..SimFaults::default()
+        };
+        self.restart_under(faults, id, offset).unwrap_err();
+        assert!(!self.nodes[id].replica.log().is_offline());
+    }
+
+    fn restart_under(&mut self, faults: SimFaults, id: usize, offset: Offset) -> Result<(), CutRefused> {
         let Node { disk, replica, .. } = &mut self.nodes[id];
         let dir = storage::LogDir::open(Arc::new(disk.clone()), std::path::Path::new("/data")).unwrap();
         let announced = replica.announce_cut(replica.log().log_start_offset()).unwrap();
         let ticket = dir.begin_cut(None, || Ok(announced)).unwrap().unwrap();
-        replica.restart_at(ticket, offset, NOW, &mut self.woken).unwrap();
+        disk.set_faults(faults);
+        let restarted = replica.restart_at(ticket, offset, NOW, &mut self.woken);
+        disk.set_faults(SimFaults::default());
+        restarted
     }
 
     pub(super) fn watermark(&self, id: usize) -> i64 {
