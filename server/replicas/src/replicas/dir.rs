@@ -463,6 +463,12 @@ impl Space {
     }
 }
 
+/// Whether the system reported a failure of the disk. A failed sync can wrap the system's error.
+pub(super) fn is_disk_error(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|it| it.downcast_ref()).unwrap_or(error);
+    cause.raw_os_error().is_some() && cause.kind() != io::ErrorKind::NotFound
+}
+
 pub(super) fn is_out_of_space(error: &io::Error) -> bool {
     Shortage::behind(error) == Some(Shortage::Space)
 }
@@ -482,5 +488,20 @@ pub(super) fn has_no_descriptor(error: &io::Error) -> bool {
 impl std::fmt::Debug for HostedDir {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("HostedDir").field(&self.log_dir.path()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rustix::io::Errno;
+
+    use super::*;
+
+    #[test]
+    fn a_sync_that_ran_out_of_space_is_a_disk_error() {
+        assert!(is_disk_error(&io::Error::other(io::Error::from(Errno::NOSPC))));
+        assert!(is_disk_error(&Errno::IO.into()));
+        assert!(!is_disk_error(&Errno::NOENT.into()));
+        assert!(!is_disk_error(&io::Error::other("the log was truncated")));
     }
 }

@@ -17,11 +17,13 @@ use replication::{
     Accepted, Acks, AppendRefused, Breach, Durability, Isolation, LeaderRefusal, ProduceOutcome, Replica,
     RoleByImage, Seen, WatchId,
 };
-use storage::{AppendError, Appended, JournalKey, JudgedBatches, Log, Origin, Piece, Unsynced};
+use storage::{
+    AppendError, Appended, COUNTED_EARLY, JournalKey, JudgedBatches, Log, Origin, Piece, Unsynced,
+};
 
 use super::attempts::Attempts;
 use super::cleaner::CleanerMark;
-use super::dir::HostedDir;
+use super::dir::{HostedDir, is_disk_error};
 use super::follow::OnDurable;
 use super::home::Home;
 use super::scrubber::Rereads;
@@ -109,7 +111,8 @@ impl HostedPartition {
         let end = log.log_end_offset();
         let topic_partition = log.topic_partition().clone();
         let mut early = EarlyMark::of(&log);
-        let config = permitted(&mut early, &config);
+        let marked = early.permit(config.durability);
+        let config = permitted(marked, &config, &dir, &topic_partition);
         let replica = Replica::new(log, config.durability, high_watermark);
         HostedPartition {
             topic_partition,
@@ -511,8 +514,9 @@ impl HostedPartition {
     /// Another configuration of its topic.
     pub(super) fn set_config(self: &Arc<Self>, config: &Arc<TopicConfig>) {
         let stays = self.home.stay();
-        let config = &permitted(&mut self.early.lock(), config);
+        let (marked, dir) = (self.early.lock().permit(config.durability), self.dir());
         drop(stays);
+        let config = &permitted(marked, config, dir, &self.topic_partition);
         let mut woken = Wakes::new();
         let (applied, sync_need) = {
             let mut state = self.lock();
@@ -624,11 +628,19 @@ impl HostedPartition {
 }
 
 /// The configuration that may take effect: without its marker file, a log acknowledges only what is durable.
-fn permitted(early: &mut EarlyMark, config: &Arc<TopicConfig>) -> Arc<TopicConfig> {
-    let Err(error) = early.permit(config.durability) else {
+fn permitted(
+    marked: std::io::Result<()>,
+    config: &Arc<TopicConfig>,
+    dir: &HostedDir,
+    name: &TopicPartition,
+) -> Arc<TopicConfig> {
+    let Err(error) = marked else {
         return Arc::clone(config);
     };
-    tracing::warn!("cannot write {}: {error}; {KEEPS_FSYNC}", early.path().display());
+    tracing::warn!("{name}: cannot write {COUNTED_EARLY}: {error}; {KEEPS_FSYNC}");
+    if is_disk_error(&error) {
+        dir.write_failed(name, &error);
+    }
     with_fsync(config)
 }
 

@@ -67,7 +67,8 @@ fn close_dir(dir: &HostedDir, threads: usize, epoch: BrokerEpoch) -> std::io::Re
     let closing = dir.begin_close()?;
     let members = dir.members();
     let ends = members.iter().filter_map(|partition| {
-        let end = partition.with(|replica, _| replica.log().log_end_offset())?;
+        // Closing finishes a full truncation, which can lower the log end offset.
+        let end = partition.with(|replica, _| replica.log().before_cut(replica.log().log_end_offset()))?;
         Some((partition.topic_partition().clone(), end))
     });
     let recovery_points = ends.collect();

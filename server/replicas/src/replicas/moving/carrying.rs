@@ -9,6 +9,7 @@ use node::checkpoints::Checkpointed as _;
 use storage::{LogCopy, MoveError, Shortage};
 
 use super::super::Replicas;
+use super::super::dir::is_disk_error;
 use super::super::home::Told;
 use super::super::partition::HostedPartition;
 use super::super::start_log::in_units;
@@ -188,26 +189,5 @@ impl Replicas {
                 .unwanted
                 .retain(|other| !Arc::ptr_eq(other, &future));
         }
-    }
-}
-
-/// Whether the system reported a failure of the disk. A failed sync can wrap the system's error.
-fn is_disk_error(error: &io::Error) -> bool {
-    let cause = error.get_ref().and_then(|it| it.downcast_ref()).unwrap_or(error);
-    cause.raw_os_error().is_some() && cause.kind() != io::ErrorKind::NotFound
-}
-
-#[cfg(test)]
-mod tests {
-    use rustix::io::Errno;
-
-    use super::*;
-
-    #[test]
-    fn a_sync_that_ran_out_of_space_is_a_disk_error() {
-        assert!(is_disk_error(&io::Error::other(io::Error::from(Errno::NOSPC))));
-        assert!(is_disk_error(&Errno::IO.into()));
-        assert!(!is_disk_error(&Errno::NOENT.into()));
-        assert!(!is_disk_error(&io::Error::other("the log was truncated")));
     }
 }

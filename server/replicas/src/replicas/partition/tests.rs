@@ -100,3 +100,58 @@ fn a_missing_active_segment_that_the_scrubber_meets_leaves_the_directory_online(
     orders.seal_suspect(Offset(0));
     assert!(!orders.dir().is_failed());
 }
+
+#[test]
+fn a_write_error_in_the_scrubbers_roll_fails_the_directory() {
+    let disk = SimDisk::new(1);
+    let (_fixture, orders) = orders_on(&disk);
+    append(&orders, Acks::Leader).unwrap();
+    disk.set_faults(SimFaults {
+        write_errors: 1_000_000,
+        ..SimFaults::default()
+    });
+    orders.seal_suspect(Offset(0));
+    assert!(orders.dir().is_failed());
+}
+
+#[test]
+fn a_sync_error_in_a_durability_change_fails_the_directory() {
+    let disk = SimDisk::new(1);
+    let (_fixture, orders) = orders_on(&disk);
+    disk.set_faults(SimFaults {
+        sync_errors: 1_000_000,
+        ..SimFaults::default()
+    });
+    orders.set_config(&Arc::new(TopicConfig {
+        durability: Durability::PageCache,
+        ..TopicConfig::clone(&orders.config())
+    }));
+    assert!(orders.dir().is_failed());
+}
+
+#[test]
+fn a_shutdown_that_finishes_a_full_truncation_checkpoints_no_old_offset() {
+    let disk = SimDisk::new(1);
+    let (mut fixture, orders) = orders_on(&disk);
+    append(&orders, Acks::Leader).unwrap();
+    let announced = orders.with(|replica, woken| {
+        replica.resign(i32::MAX, woken);
+        replica.announce_cut(Offset(0)).unwrap()
+    });
+    let dir = orders.dir().log_dir();
+    let ticket = dir.begin_cut(None, || Ok(announced.unwrap())).unwrap().unwrap();
+    disk.set_faults(SimFaults {
+        open_errors: 1_000_000,
+        ..SimFaults::default()
+    });
+    let restarted = orders.with(|replica, woken| replica.restart_at(ticket, Offset(0), now_ms(), woken));
+    restarted.unwrap().unwrap_err();
+    disk.set_faults(SimFaults::default());
+
+    fixture.close();
+    let checkpoint = disk.read(&dir.path().join("recovery-point-offset-checkpoint"));
+    assert_eq!(
+        String::from_utf8(checkpoint.unwrap()).unwrap(),
+        "0\n1\norders 0 0\n"
+    );
+}

@@ -22,7 +22,7 @@ use model::{Offset, TopicPartition};
 use parking_lot::{Condvar, Mutex};
 
 use super::Replicas;
-use super::dir::HostedDir;
+use super::dir::{HostedDir, is_disk_error};
 use super::partition::HostedPartition;
 use crate::replicas::DiskMonitor;
 use case::Case;
@@ -190,7 +190,7 @@ impl HostedPartition {
         if let Some(Err(error)) = self.with_files(|replica, _| replica.seal_suspect(base, now_ms())) {
             let name = self.topic_partition();
             tracing::warn!("{name}: segment {base} may be corrupt and cannot be rolled yet: {error}");
-            if self.with(|replica, _| replica.log().is_offline()) == Some(true) {
+            if is_disk_error(&error) || self.with(|replica, _| replica.log().is_offline()) == Some(true) {
                 self.dir().write_failed(name, &error);
             }
         }

@@ -458,7 +458,7 @@ impl Logs {
             let mut ends = OffsetMap::new();
             for (tp, hosted) in self.partitions.extract_if(.., |_, hosted| hosted.slot == slot) {
                 let log = hosted.replica.into_log(&mut Vec::new());
-                ends.insert(tp, log.log_end_offset());
+                ends.insert(tp, log.before_cut(log.log_end_offset()));
                 log.close().map_err(halt)?;
             }
             closing.finish(&dir, ends, epoch).map_err(halt)?;
