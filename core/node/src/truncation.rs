@@ -59,9 +59,8 @@ pub fn truncate(
         Truncation::Resume(generation, _) if !replica.has_tier_generation(generation) => {
             Err(CutRefused::OtherTier)
         }
-        // A crash may leave a tiered log empty at its remote start, so no checkpoint may stay above that.
         Truncation::RestartAt(offset) | Truncation::Resume(_, &RemoteState { offset, .. }) => {
-            replica.announce_cut(replica.log().earliest_offset().min(offset))
+            replica.announce_restart(offset)
         }
     });
     let announced = announced.ok_or(CutRefused::Offline)??;

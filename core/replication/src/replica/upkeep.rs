@@ -97,11 +97,22 @@ impl<P, F: Clone> Replica<P, F> {
 
     /// Says that everything from an offset on will go: the beginning of [`storage::LogDir::begin_cut`].
     pub fn announce_cut(&mut self, offset: Offset) -> Result<AnnouncedCut, CutRefused> {
+        self.prepare_cut()?;
+        Ok(self.log.announce_cut(offset)?)
+    }
+
+    /// The same before [`Replica::restart_at`] or [`Replica::resume_at`].
+    pub fn announce_restart(&mut self, offset: Offset) -> Result<AnnouncedCut, CutRefused> {
+        self.prepare_cut()?;
+        Ok(self.log.announce_restart(offset)?)
+    }
+
+    fn prepare_cut(&mut self) -> Result<(), CutRefused> {
         self.check_cuttable()?;
         if self.finish_full_truncation()? {
             return Err(CutRefused::Overtaken);
         }
-        Ok(self.log.announce_cut(offset)?)
+        Ok(())
     }
 
     /// See [`storage::Log::finish_full_truncation`]. If it returns true, the caller's offsets are stale.

@@ -49,31 +49,53 @@ impl CutTicket<'_> {
 }
 
 impl Log {
-    /// Says that everything from `offset` on will go. From now on the log names no recovery point above it, and no start.
+    /// Says that everything from `offset` on will go. From now on the log names no checkpoint above its new end.
     pub fn announce_cut(&mut self, offset: Offset) -> io::Result<AnnouncedCut> {
+        self.prepare_cut()?;
+        let end = match self.effective_cut_offset(offset) {
+            Ok(end) => end,
+            Err(ReadError::Disk(error)) => return Err(error),
+            // The truncation repeats the lookup, and reports the corruption.
+            Err(_) => offset,
+        };
+        Ok(self.announce(offset, end))
+    }
+
+    /// The same before the log restarts at `offset`. It reads no segment, and keeps a log start inside a batch.
+    pub fn announce_restart(&mut self, offset: Offset) -> io::Result<AnnouncedCut> {
+        self.prepare_cut()?;
+        // A crash may leave a tiered log empty at its remote start, so no checkpoint may stay above that.
+        let offset = self.view.earliest_offset().min(offset);
+        Ok(self.announce(offset, offset))
+    }
+
+    fn prepare_cut(&mut self) -> io::Result<()> {
         if self.is_offline() {
             return Err(io::Error::other("the log is offline after a disk failure"));
         }
         // What a cleaner would note of the log from here on may be above its new end.
         self.end_cleaning()?;
-        self.clear_leftovers()?;
+        self.clear_leftovers()
+    }
+
+    fn announce(&mut self, offset: Offset, end: Offset) -> AnnouncedCut {
         let start = self.view.earliest_offset();
         let is_full = offset <= start || offset < self.first_base_offset();
-        let limit = if is_full { offset.min(start) } else { offset };
+        let limit = if is_full { end.min(start) } else { end };
         let checkpoint_limit = self.durability.announce_cut(limit);
         let topic_partition = self.topic_partition().clone();
         let journal_key = self.topic_id.map(|topic_id| JournalKey {
             topic_id,
             topic_partition: topic_partition.clone(),
         });
-        Ok(AnnouncedCut {
+        AnnouncedCut {
             topic_partition,
             journal_key,
             offset,
             checkpoint_limit,
             is_full,
             unsynced: self.dirty(),
-        })
+        }
     }
 
     /// Removes everything from the offset on that the ticket is for, durably. Where that is inside a batch, the whole batch
@@ -84,7 +106,7 @@ impl Log {
     }
 
     /// Removes everything, durably; the log begins again at `offset`, behind its end: what lies between is gone from the
-    /// leader's log. The ticket is for a cut at the start of this one.
+    /// leader's log. The ticket comes from [`Log::announce_restart`].
     pub fn restart_at(
         &mut self,
         ticket: CutTicket<'_>,

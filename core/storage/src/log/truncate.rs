@@ -36,6 +36,15 @@ enum Rest {
     },
 }
 
+/// Where a partial truncation leaves the log.
+struct CutPoint {
+    /// The number of remaining segments.
+    kept: usize,
+    /// The size of the last one.
+    position: u64,
+    end: Offset,
+}
+
 impl Unfinished {
     /// Where the log would open after a crash, if its segments may already be deleted.
     pub(super) fn checkpoint_limit(&self) -> Option<Offset> {
@@ -87,10 +96,18 @@ impl Log {
         self.finish_cut()
     }
 
-    fn cut_at(&mut self, offset: Offset, now_ms: i64) -> Result<(), ReadError> {
+    /// The offset at which a truncation to `offset` takes effect: a lower one inside a batch or behind a gap.
+    pub(super) fn effective_cut_offset(&self, offset: Offset) -> Result<Offset, ReadError> {
+        if !(self.first_base_offset()..self.view.log_end_offset).contains(&offset) {
+            return Ok(offset);
+        }
+        Ok(self.cut_point(offset)?.map_or(offset, |point| point.end))
+    }
+
+    fn cut_point(&self, offset: Offset) -> Result<Option<CutPoint>, ReadError> {
         let kept = self.holder(offset) + 1;
-        let Some(segment) = self.view.segments.get(kept - 1).cloned() else {
-            return Ok(());
+        let Some(segment) = self.view.segments.get(kept - 1) else {
+            return Ok(None);
         };
         let (located, size) = segment.locate(offset)?;
         let (position, end) = match located {
@@ -99,8 +116,15 @@ impl Log {
         };
         let reached = self.end_before(end)?;
         if reached < end {
-            return self.cut_at(reached, now_ms);
+            return self.cut_point(reached);
         }
+        Ok(Some(CutPoint { kept, position, end }))
+    }
+
+    fn cut_at(&mut self, offset: Offset, now_ms: i64) -> Result<(), ReadError> {
+        let Some(CutPoint { kept, position, end }) = self.cut_point(offset)? else {
+            return Ok(());
+        };
         let newer = Arc::make_mut(&mut self.view.segments).split_off(kept);
         self.view.log_end_offset = end;
         self.view.log_start_offset = self.view.log_start_offset.min(end);
@@ -170,7 +194,8 @@ impl Log {
         self.finish_cut().map(|()| true)
     }
 
-    pub(super) fn has_unfinished_full_truncation(&self) -> bool {
+    /// Whether the log reports offsets that a full truncation is about to remove.
+    pub fn has_unfinished_full_truncation(&self) -> bool {
         let rest = self.unfinished.as_ref().map(|it| &it.rest);
         matches!(rest, Some(Rest::Everything { .. }))
     }

@@ -255,7 +255,7 @@ impl Stage {
     fn restart_under(&mut self, faults: SimFaults, id: usize, offset: Offset) -> Result<(), CutRefused> {
         let Node { disk, replica, .. } = &mut self.nodes[id];
         let dir = storage::LogDir::open(Arc::new(disk.clone()), std::path::Path::new("/data")).unwrap();
-        let announced = replica.announce_cut(replica.log().log_start_offset()).unwrap();
+        let announced = replica.announce_restart(offset).unwrap();
         let ticket = dir.begin_cut(None, || Ok(announced)).unwrap().unwrap();
         disk.set_faults(faults);
         let restarted = replica.restart_at(ticket, offset, NOW, &mut self.woken);

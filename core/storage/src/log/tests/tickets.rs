@@ -93,17 +93,24 @@ fn forgetting_topics_leaves_a_cut_of_what_was_compacted_as_it_is() {
     assert_eq!(compacted, OffsetMap::from([(cut, Offset(3))]));
 }
 
-/// A log that began at 8 is cut at 5 and appended to, and then the power goes.
-fn after_a_cut_below_the_start(upkeep: impl Fn(&LogDir, OffsetMap)) {
+/// Offsets 0 to 4 have a batch each, 5 to 9 share one, and the log starts at 8.
+fn starting_inside_a_batch(disk: &SimDisk) -> Log {
+    let mut log = filled(disk, 5);
+    append(&mut log, &batch(&["old"; 5]));
+    assert!(log.set_log_start_offset(Offset(8)));
+    log
+}
+
+/// That log loses its last batch and is appended to, and then the power goes.
+fn after_a_cut_below_the_start(offset: Offset, upkeep: impl Fn(&LogDir, OffsetMap)) {
     let disk = SimDisk::new(1);
     let dir = open(&disk);
     let partition = TopicPartition::new("t", 0);
-    let mut log = filled(&disk, 10);
-    assert!(log.set_log_start_offset(Offset(8)));
+    let mut log = starting_inside_a_batch(&disk);
     sync(&mut log);
     let noted = |log: &Log| OffsetMap::from([(partition.clone(), log.start_to_note())]);
     dir.write_log_start_offsets(|| noted(&log)).unwrap();
-    let ticket = dir.begin_cut(None, || log.announce_cut(Offset(5))).unwrap();
+    let ticket = dir.begin_cut(None, || log.announce_cut(offset)).unwrap();
     upkeep(&dir, noted(&log));
     log.truncate(ticket.unwrap(), NOW).unwrap();
     fill(&mut log, 2, "new");
@@ -118,13 +125,17 @@ fn after_a_cut_below_the_start(upkeep: impl Fn(&LogDir, OffsetMap)) {
     };
     let (log, report) = Log::open(place(&disk), checkpoint, Arc::new(small()), NOW).unwrap();
     let expected = [(5, "new".to_owned()), (6, "new".to_owned())];
-    assert_eq!(contents(&log), expected, "{report:?}");
+    assert_eq!(contents(&log), expected, "truncated to {offset}: {report:?}");
 }
 
 #[test]
 fn what_is_appended_after_a_cut_below_the_start_survives_a_crash() {
-    after_a_cut_below_the_start(|_, _| {});
-    after_a_cut_below_the_start(|dir, noted| dir.write_log_start_offsets(|| noted).unwrap());
+    for offset in (5..10).map(Offset) {
+        after_a_cut_below_the_start(offset, |_, _| {});
+        after_a_cut_below_the_start(offset, |dir, noted| {
+            dir.write_log_start_offsets(|| noted).unwrap()
+        });
+    }
 }
 
 /// Writes the checkpoints of a log whose records are all committed, except that of its start.
@@ -178,6 +189,28 @@ fn crash_at_each_step(
             break;
         }
     }
+}
+
+#[test]
+fn a_crash_in_a_truncation_inside_a_batch_reports_no_loss() {
+    for offset in (6..10).map(Offset) {
+        crash_at_each_step(starting_inside_a_batch, offset, |log, ticket| {
+            log.truncate(ticket, NOW)
+        });
+    }
+}
+
+#[test]
+fn a_restart_reads_no_segment_and_keeps_deleted_records_deleted() {
+    let disk = SimDisk::new(1);
+    let dir = open(&disk);
+    let mut log = starting_inside_a_batch(&disk);
+    let read_before = disk.bytes_read();
+    let announced = log.announce_restart(Offset(50));
+    assert_eq!(disk.bytes_read(), read_before);
+    dir.begin_cut(None, || announced).unwrap().unwrap();
+    let starts = dir.checkpoints().unwrap().log_start_offsets;
+    assert_eq!(starts[log.topic_partition()], Offset(8));
 }
 
 #[test]
