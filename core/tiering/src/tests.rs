@@ -2,6 +2,7 @@
 
 mod damage;
 mod traps;
+mod truncation;
 
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
@@ -10,10 +11,12 @@ use bytes::Bytes;
 use metadata::image::Tier;
 use model::{BrokerId, LeaderEpoch, Offset, ProducerEpoch, ProducerId, TopicPartition, Uuid};
 use replication::{
-    Acks, Durability, Fetch, FetchRefused, Fetched, Isolation, Leadership, OffsetQuery, OffsetsRefused,
-    Replica, Source, TierRead,
+    Acks, CutRefused, Durability, Fetch, FetchRefused, Fetched, Isolation, Leadership, OffsetQuery,
+    OffsetsRefused, Replica, Source, TierRead,
 };
-use storage::{FirstBatch, Log, LogConfig, LogDir, LogPlace, Origin, SimDisk, TierConfig};
+use storage::{
+    FirstBatch, Log, LogConfig, LogDir, LogPlace, Origin, RemoteState, SimDisk, SimFaults, TierConfig,
+};
 use wire::records::{
     BatchBuilder, ControlRecordType, DecompressionLimit, EndTransactionMarker, Producer, batches,
 };
@@ -261,17 +264,26 @@ impl Leader {
         let step = self.task.next_step(&leader, self.now_ms)?;
         let result = ready(self.task.run(step, bucket, &leader, self.now_ms));
         if let Ok(Done::Restart(state)) = &result {
-            let log_dir = LogDir::open(Arc::new(self.disk.clone()), Path::new("/data")).unwrap();
-            let announced = self
-                .replica
-                .announce_cut(self.replica.log().log_start_offset().min(state.offset))
-                .unwrap();
-            let ticket = log_dir.begin_cut(None, || Ok(announced)).unwrap().unwrap();
-            self.replica
-                .resume_at(ticket, state, self.now_ms, &mut Vec::new())
-                .unwrap();
+            let resumed = self.resume_under(SimFaults::default(), state);
+            assert!(
+                matches!(resumed, Ok(()) | Err(CutRefused::Overtaken)),
+                "{resumed:?}"
+            );
         }
         Some(result)
+    }
+
+    /// Replaces the log, on a disk that has these faults once the truncation begins.
+    fn resume_under(&mut self, faults: SimFaults, state: &RemoteState) -> Result<(), CutRefused> {
+        let log_dir = LogDir::open(Arc::new(self.disk.clone()), Path::new("/data")).unwrap();
+        let announced = self.replica.announce_restart(state.offset)?;
+        let ticket = log_dir.begin_cut(None, || Ok(announced)).unwrap().unwrap();
+        self.disk.set_faults(faults);
+        let resumed = self
+            .replica
+            .resume_at(ticket, state, self.now_ms, &mut Vec::new());
+        self.disk.set_faults(SimFaults::default());
+        resumed
     }
 
     /// Lets ten seconds pass, runs steps until the task waits, and applies local retention. Returns the last error.

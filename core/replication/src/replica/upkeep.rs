@@ -32,8 +32,8 @@ impl<P, F: Clone> Replica<P, F> {
     /// the number of segments, whose files wait for [`Replica::take_deleted`]. Goes by the ages that
     /// [`storage::LogReader::learn_ages`] has read.
     pub fn delete_old_segments(&mut self, now_ms: i64, woken: &mut Vec<Woken<P, F>>) -> io::Result<usize> {
-        // A recovering leader takes no append that would retry it. A tiered log must not move after adopting its manifest.
-        if self.log.config().tier.is_none() && self.finish_full_truncation()? {
+        // A recovering leader takes no append that would retry it.
+        if self.finish_full_truncation()? {
             self.recover();
             self.advance(woken);
         }

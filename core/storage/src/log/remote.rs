@@ -180,9 +180,15 @@ impl LogReader {
 pub struct LogToTier {
     reader: LogReader,
     replay: Replay,
+    has_unfinished_full_truncation: bool,
 }
 
 impl LogToTier {
+    /// See [`Log::has_unfinished_full_truncation`].
+    pub fn has_unfinished_full_truncation(&self) -> bool {
+        self.has_unfinished_full_truncation
+    }
+
     /// Its records.
     pub fn reader(&self) -> &LogReader {
         &self.reader
@@ -218,6 +224,7 @@ impl Log {
             reader: self.reader(),
             // The reader of a snapshot expires its producers.
             replay: self.replay_at(0),
+            has_unfinished_full_truncation: self.has_unfinished_full_truncation(),
         }
     }
 

@@ -236,7 +236,8 @@ impl Task {
         {
             return None;
         }
-        if self.has_view && self.matches(replica.log()) {
+        let log = replica.log();
+        if self.has_view && !log.has_unfinished_full_truncation() && self.matches(log) {
             // A first manifest counts only once it is written: a deposed leader may create another.
             if self.view.manifest.counter > 0 {
                 replica.set_remote_range(self.view.manifest.offsets(), woken);

@@ -24,7 +24,9 @@ impl Task {
         if now_ms < self.retry_ms {
             return None;
         }
-        let matches = self.matches(leader.log.reader());
+        // The offsets of such a log are stale. Adopting the manifest retries its truncation.
+        let is_stale = leader.log.has_unfinished_full_truncation();
+        let matches = !is_stale && self.matches(leader.log.reader());
         match &self.access {
             Access::Unknown => Some(Step::Load),
             _ if self.tier.is_read_replica && !matches => Some(Step::Adopt),
@@ -32,7 +34,7 @@ impl Task {
             Access::Loaded(_) => Some(Step::Fence),
             Access::Fenced(_) if matches => self.next_change(leader, now_ms),
             Access::Fenced(_) if leader.awaits_manifest => Some(Step::Adopt),
-            Access::Fenced(_) => Some(Step::Halt),
+            Access::Fenced(_) => (!is_stale).then_some(Step::Halt),
         }
     }
 
