@@ -128,16 +128,20 @@ impl CheckpointFile {
         self.replace(disk, dir, &mut said, offsets)
     }
 
-    /// Has it say no more than an offset of a partition.
-    fn lower(&self, disk: &dyn Disk, dir: &Path, partition: &TopicPartition, most: Offset) -> io::Result<()> {
+    /// Has it say no more than these offsets.
+    fn lower(&self, disk: &dyn Disk, dir: &Path, limits: &OffsetMap) -> io::Result<()> {
         let mut said = self.said();
         let Some(mut offsets) = said.offsets.clone() else {
             return Ok(());
         };
-        match offsets.get_mut(partition).filter(|offset| **offset > most) {
-            Some(offset) => *offset = most,
-            None if said.is_sure => return Ok(()),
-            None => {}
+        let mut is_current = said.is_sure;
+        for (partition, limit) in limits {
+            if let Some(offset) = offsets.get_mut(partition).filter(|offset| **offset > *limit) {
+                (*offset, is_current) = (*limit, false);
+            }
+        }
+        if is_current {
+            return Ok(());
         }
         self.replace(disk, dir, &mut said, offsets)
     }
@@ -335,6 +339,13 @@ impl LogDir {
         })
     }
 
+    /// Lowers every checkpoint that is above its partition's limit. One above the log end offset would be applied to the
+    /// records that are appended next.
+    pub fn lower_checkpoints(&self, limits: &OffsetMap) -> io::Result<()> {
+        let mut files = self.checkpoint_files.all().into_iter();
+        files.try_for_each(|file| file.lower(&*self.disk, &self.path, limits))
+    }
+
     /// All that has to be before a log may be cut: what its files lack is durable in them, the journal has nothing of it that
     /// would come back, and no checkpointed offset lies above the new end. The journal is held from before `announce`, which calls
     /// [`Log::announce_cut`](crate::Log::announce_cut), until the ticket is used or dropped. `None` when a checkpoint of the
@@ -359,9 +370,7 @@ impl LogDir {
             return Ok(None);
         }
         let limit = *cut.checkpoint_limit;
-        for file in self.checkpoint_files.all() {
-            file.lower(&*self.disk, &self.path, &cut.topic_partition, limit)?;
-        }
+        self.lower_checkpoints(&OffsetMap::from([(cut.topic_partition.clone(), limit)]))?;
         if cut.is_full && limit > Offset::ZERO {
             self.write_offset(&self.checkpoint_files.log_starts, &cut.topic_partition, limit)?;
         }

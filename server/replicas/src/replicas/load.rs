@@ -21,7 +21,7 @@ use node::early_mark::EarlyMark;
 use node::recovery::{Fate, Recovery, expected_replica, lacks_descriptors, sync_before_recovery};
 use parking_lot::Mutex;
 use storage::{
-    Checkpoints, FolderKind, JournalContent, JournalKey, LastShutdown, Log, LogDir, OpenError,
+    Checkpoints, FolderKind, JournalContent, JournalKey, LastShutdown, Log, LogDir, OffsetMap, OpenError,
     PartitionFolder, Replayed, Shutdown,
 };
 
@@ -199,10 +199,7 @@ fn load_dir(
     superseded: &BTreeSet<TopicPartition>,
 ) -> Result<(Vec<Loaded>, Repairs), OpenError> {
     let log_dir = dir.log_dir();
-    let checkpoints = log_dir.checkpoints()?;
-    for unreadable in &checkpoints.unreadable {
-        tracing::warn!("{unreadable}");
-    }
+    let checkpoints = read_checkpoints(log_dir)?;
     let folders = log_dir
         .partition_folders()
         .map_err(OpenError::at(log_dir.path()))?;
@@ -257,7 +254,27 @@ fn load_dir(
     load.journal
         .finish(disk, path, &kept, replayed)
         .map_err(OpenError::at(path))?;
+    // Last, because the old checkpoints are the evidence of a loss.
+    log_dir
+        .lower_checkpoints(&end_offsets(&loaded))
+        .map_err(OpenError::at(path))?;
     Ok((loaded, repairs))
+}
+
+fn read_checkpoints(dir: &LogDir) -> Result<Checkpoints, OpenError> {
+    let checkpoints = dir.checkpoints()?;
+    for unreadable in &checkpoints.unreadable {
+        tracing::warn!("{unreadable}");
+    }
+    Ok(checkpoints)
+}
+
+fn end_offsets(loaded: &[Loaded]) -> OffsetMap {
+    let end_of = |(key, hosted): &Loaded| {
+        let (_, end) = hosted.online()?.bounds()?;
+        Some((key.topic_partition.clone(), end))
+    };
+    loaded.iter().filter_map(end_of).collect()
 }
 
 fn is_synced_at_start(dir: &LogDir, folders: &[PartitionFolder]) -> bool {
@@ -490,6 +507,37 @@ mod tests {
 
     fn is_offline(fixture: &Fixture, topic: &str) -> bool {
         fixture.replicas().partition(topic, 0).is_none()
+    }
+
+    #[test]
+    fn no_checkpoint_stays_above_a_log_that_lost_its_end() {
+        for stop in [Fixture::close, Fixture::kill] {
+            let (mut fixture, folder) = stopped();
+            fixture.open().unwrap();
+            for topic in ["orders", "other"] {
+                let partition = fixture.replicas().partition(topic, 0).unwrap();
+                for _ in 0..4 {
+                    crate::replicas::fixture::commit(&partition, b"old");
+                }
+                let name = partition.topic_partition();
+                partition.dir().log_dir().note_compacted(name, Offset(4)).unwrap();
+            }
+            // This removes the journal, which would restore the records.
+            fixture.close();
+            fixture.open().unwrap();
+            stop(&mut fixture);
+            let segment = folder.join("00000000000000000000.log");
+            let batches = std::fs::read(&segment).unwrap();
+            std::fs::write(&segment, &batches[..batches.len() / 2]).unwrap();
+
+            fixture.open().unwrap();
+            assert_eq!(fixture.replicas().repairs()[0].lacking.len(), 1);
+            for kind in ["recovery-point", "replication", "cleaner"] {
+                let text =
+                    std::fs::read_to_string(folder.with_file_name(format!("{kind}-offset-checkpoint")));
+                assert_eq!(text.unwrap(), "0\n2\norders 0 2\nother 0 4\n", "{kind}");
+            }
+        }
     }
 
     #[test]
