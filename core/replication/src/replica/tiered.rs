@@ -166,7 +166,7 @@ impl<P, F: Clone> Replica<P, F> {
         self.recover();
     }
 
-    /// Removes everything, and continues behind the remote records. The ticket is for a cut at the start of the log.
+    /// Removes everything, and continues behind the remote records. The ticket comes from [`Replica::announce_restart`].
     pub fn resume_at(
         &mut self,
         ticket: CutTicket<'_>,

@@ -142,6 +142,9 @@ impl<P, F: Clone> Replica<P, F> {
         woken: &mut Vec<Woken<P, F>>,
     ) -> Result<Option<CutLoss>, CutRefused> {
         self.check_cuttable()?;
+        if self.log.needs_new_ticket(&ticket)? {
+            return Err(CutRefused::Overtaken);
+        }
         let (offset, known) = (ticket.offset(), self.high_watermark);
         let cut = self.log.truncate(ticket, now_ms);
         self.was_cut(woken);
@@ -151,7 +154,7 @@ impl<P, F: Clone> Replica<P, F> {
     }
 
     /// Removes everything: the leader's log begins behind the end of this one (rule 70). It begins anew where the leader's
-    /// does. The ticket is for a cut at the start of the log.
+    /// does. The ticket comes from [`Replica::announce_restart`].
     pub fn restart_at(
         &mut self,
         ticket: CutTicket<'_>,

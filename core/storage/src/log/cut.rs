@@ -98,6 +98,11 @@ impl Log {
         }
     }
 
+    /// Whether [`Log::truncate`] would now end below the ticket's checkpoints, as it can after a change of `cleanup.policy`.
+    pub fn needs_new_ticket(&self, ticket: &CutTicket<'_>) -> Result<bool, ReadError> {
+        Ok(self.effective_cut_offset(ticket.offset())? < *ticket.cut.checkpoint_limit)
+    }
+
     /// Removes everything from the offset on that the ticket is for, durably. Where that is inside a batch, the whole batch
     /// goes: the end is then where it began.
     pub fn truncate(&mut self, ticket: CutTicket<'_>, now_ms: i64) -> Result<(), ReadError> {

@@ -142,9 +142,10 @@ impl Log {
     fn end_before(&self, offset: Offset) -> Result<Offset, ReadError> {
         let last = Offset(offset.0.saturating_sub(1));
         let holder = self.view.segments.get(self.holder(last));
-        let Some(segment) =
-            holder.filter(|it| it.base_offset() <= last && !self.config.is_compacted_locally())
-        else {
+        // The next append would take back a leap, without lowering the checkpoints.
+        let is_excused =
+            |it: &Segment| self.config.is_compacted_locally() && !self.can_abandon_leap(it, offset);
+        let Some(segment) = holder.filter(|it| it.base_offset() <= last && !is_excused(it)) else {
             return Ok(offset);
         };
         let position = match segment.locate(last) {
@@ -162,15 +163,17 @@ impl Log {
         Ok(reached)
     }
 
+    fn can_abandon_leap(&self, from: &Segment, to: Offset) -> bool {
+        from.leaps_to(to) && self.view.log_start_offset <= from.base_offset()
+    }
+
     /// Takes back a leap behind which a failed write or a crash has left nothing: the log ends where it did before.
     pub(super) fn abandon_leap(&mut self) -> io::Result<()> {
         let [.., before, active] = self.view.segments.as_slice() else {
             return Ok(());
         };
         let end = before.base_offset();
-        let is_abandoned =
-            before.leaps_to(active.base_offset()) && active.size() == 0 && self.view.log_start_offset <= end;
-        if !is_abandoned {
+        if !self.can_abandon_leap(before, active.base_offset()) || active.size() > 0 {
             return Ok(());
         }
         let now_ms = active.created_ms();

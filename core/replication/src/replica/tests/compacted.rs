@@ -125,6 +125,28 @@ fn a_failed_full_truncation_leaves_no_gap_under_a_leader_that_has_not_compacted(
     assert_eq!(stage.keys(1), ["kept", "a", "a", "b"]);
 }
 
+#[test]
+fn a_truncation_starts_over_if_a_new_cleanup_policy_moves_it_below_the_checkpoints() {
+    let mut stage = compacted();
+    stage.elect(0, 1, &[0]);
+    for key in ["kept", "a", "a", "b"] {
+        stage.put(0, key, Some("v"));
+    }
+    stage.compact(0);
+    stage.elect(1, 2, &[1]);
+    let Node { disk, replica, .. } = &mut stage.nodes[0];
+    let dir = storage::LogDir::open(Arc::new(disk.clone()), "/data".as_ref()).unwrap();
+    let announced = replica.announce_cut(Offset(2)).unwrap();
+    let ticket = dir.begin_cut(None, || Ok(announced)).unwrap().unwrap();
+    replica.set_log_config(Arc::default());
+    let truncated = replica.truncate(ticket, NOW, &mut stage.woken);
+    assert!(matches!(truncated, Err(CutRefused::Overtaken)), "{truncated:?}");
+    assert_eq!(stage.end(0), 4);
+    drop(dir);
+    stage.cut(0, Offset(2));
+    assert_eq!(stage.end(0), 1);
+}
+
 /// The leader has restarted without a checkpoint of its high watermark, which cannot advance below `min.insync.replicas`.
 fn with_a_stale_high_watermark(in_sync: &[usize]) -> Stage {
     let mut stage = deleted_while_away();

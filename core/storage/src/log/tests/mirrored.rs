@@ -323,6 +323,30 @@ fn a_cut_in_a_gap_ends_the_log_with_the_batch_before() {
 }
 
 #[test]
+fn the_end_of_a_compacted_log_does_not_drop_again_after_a_truncation() {
+    for offset in all_offsets() {
+        let mut config = small();
+        config.cleanup.compact = true;
+        let mut log = filled(&SimDisk::new(1), config);
+        log.truncate_to(Offset(offset), NOW).unwrap();
+        let end = log.log_end_offset();
+        log.clear_leftovers().unwrap();
+        assert_eq!(log.log_end_offset(), end, "truncated to {offset}");
+    }
+}
+
+#[test]
+fn a_compacted_log_that_starts_behind_a_leap_is_not_truncated_below_its_start() {
+    let mut config = small();
+    config.cleanup.compact = true;
+    let mut log = filled(&SimDisk::new(1), config);
+    log.set_log_start_offset(Offset(2 * FAR));
+    log.truncate_to(Offset(2 * FAR), NOW).unwrap();
+    log.clear_leftovers().unwrap();
+    assert_eq!(log.log_end_offset(), Offset(2 * FAR));
+}
+
+#[test]
 fn a_follower_gets_over_every_gap_and_has_the_epochs_of_its_leader() {
     let (leader, disk) = (filled(&SimDisk::new(1), small()), SimDisk::new(2));
     let mut follower = create(&disk, small());
