@@ -241,7 +241,12 @@ impl Logs {
             }
         }
         let finished = journal.finish(disk, dir.path(), &BTreeSet::new(), Replayed::Whole);
-        finished.map(|()| found).map_err(halt)
+        finished.map_err(halt)?;
+        let ends = found
+            .iter()
+            .map(|(tp, hosted)| (tp.clone(), hosted.replica.log().log_end_offset()));
+        dir.lower_checkpoints(&ends.collect()).map_err(halt)?;
+        Ok(found)
     }
 
     /// What the server would report as lost records is a violation, unless the configuration allows the loss.
