@@ -9,9 +9,11 @@ use std::task::{Context, Poll, ready};
 use bytes::Bytes;
 use tokio::io::ReadBuf;
 use tokio::net::TcpStream;
+use tokio::net::tcp::OwnedReadHalf;
 use wire::{FileRange, Segment};
 
 use crate::frame::{FrameBuffer, FrameError};
+use crate::reset::ResetHandle;
 use crate::send::{SendQueue, Sent};
 use crate::tls::Session;
 
@@ -38,7 +40,8 @@ pub enum ConnectionError {
 /// A connected socket with its buffers.
 #[derive(Debug)]
 pub struct FramedConnection {
-    socket: TcpStream,
+    /// Also used for sending. The other half is the [`ResetHandle`].
+    socket: OwnedReadHalf,
     received: FrameBuffer,
     sending: SendQueue,
 }
@@ -46,11 +49,18 @@ pub struct FramedConnection {
 impl FramedConnection {
     /// Takes over a connected socket; frames from the peer may have `frame_max` bytes.
     pub fn new(socket: TcpStream, frame_max: usize) -> FramedConnection {
-        FramedConnection {
+        FramedConnection::with_reset_handle(socket, frame_max).0
+    }
+
+    /// Like [`FramedConnection::new`], with a handle that resets the connection from any thread.
+    pub fn with_reset_handle(socket: TcpStream, frame_max: usize) -> (FramedConnection, ResetHandle) {
+        let (socket, other_half) = socket.into_split();
+        let connection = FramedConnection {
             socket,
             received: FrameBuffer::new(frame_max),
             sending: SendQueue::default(),
-        }
+        };
+        (connection, ResetHandle::new(other_half))
     }
 
     /// The same within the session that a handshake on its socket has made, if there was one.
@@ -86,14 +96,15 @@ impl FramedConnection {
     /// Has the connection end with a reset when it is dropped: what the socket has not sent yet is discarded.
     pub fn reset_on_drop(&self) {
         // Where that fails, it is closed as usual.
-        let _ = rustix::net::sockopt::set_socket_linger(&self.socket, Some(std::time::Duration::ZERO));
+        let _ =
+            rustix::net::sockopt::set_socket_linger(self.socket.as_ref(), Some(std::time::Duration::ZERO));
     }
 
     /// Reads once what the socket has. Ready with the number of bytes; an error at the end of the stream.
     pub fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<usize, ConnectionError>> {
-        let read = self.received.poll_read(&mut self.socket, context);
+        let read = self.received.poll_read_from(&mut self.socket, context);
         if let Some(tls) = &mut self.sending.tls {
-            tls.decline_renegotiation(&self.socket);
+            tls.decline_renegotiation(self.socket.as_ref());
         }
         match ready!(read) {
             Ok(0) => Poll::Ready(Err(self.end_of_stream())),
@@ -139,10 +150,10 @@ impl FramedConnection {
                 Some(range) => ready!(before_file(range, context)),
                 None => 0,
             };
-            match self.sending.send(&self.socket, &mut share, file_bytes)? {
+            match self.sending.send(self.socket.as_ref(), &mut share, file_bytes)? {
                 Sent::All => return Poll::Ready(Ok(())),
                 Sent::AtFile => {}
-                Sent::Blocked => ready!(self.socket.poll_write_ready(context))?,
+                Sent::Blocked => ready!(self.socket.as_ref().poll_write_ready(context))?,
                 Sent::Yield => {
                     context.waker().wake_by_ref();
                     return Poll::Pending;
@@ -179,7 +190,7 @@ impl FramedConnection {
 impl Drop for FramedConnection {
     fn drop(&mut self) {
         if let Some(tls) = &mut self.sending.tls {
-            tls.close(&self.socket);
+            tls.close(self.socket.as_ref());
         }
     }
 }

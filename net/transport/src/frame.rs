@@ -8,7 +8,7 @@ use std::pin::pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use tokio::io::AsyncReadExt;
+use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::net::TcpStream;
 
 use crate::tls::{Incoming, RECORD_MAX};
@@ -188,11 +188,19 @@ impl FrameBuffer {
         socket: &mut TcpStream,
         context: &mut Context<'_>,
     ) -> Poll<std::io::Result<usize>> {
+        self.poll_read_from(socket, context)
+    }
+
+    pub(crate) fn poll_read_from(
+        &mut self,
+        socket: &mut (impl AsyncRead + AsRef<TcpStream> + Unpin),
+        context: &mut Context<'_>,
+    ) -> Poll<std::io::Result<usize>> {
         if self.tls.is_some() {
             return self.poll_read_records(socket, context);
         }
         // An idle connection costs no buffer.
-        ready!(socket.poll_read_ready(context))?;
+        ready!(socket.as_ref().poll_read_ready(context))?;
         let allowance = self.allowance();
         self.make_room(allowance);
         let mut room = (&mut self.buffer).limit(allowance);
@@ -203,7 +211,7 @@ impl FrameBuffer {
     #[inline(never)]
     fn poll_read_records(
         &mut self,
-        socket: &mut TcpStream,
+        socket: &mut (impl AsyncRead + AsRef<TcpStream> + Unpin),
         context: &mut Context<'_>,
     ) -> Poll<std::io::Result<usize>> {
         let Some(mut tls) = self.tls.take() else {

@@ -1,10 +1,11 @@
-//! For tests: a broker on the real disk, whose syncs below a path can be made to hang.
+//! For tests: a broker on the real disk, whose syncs and writes below a path can be made to hang.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use broker_api::dispatch::{Node, now_ms};
 use broker_config::NodeConfig;
@@ -87,7 +88,18 @@ impl HangingBroker {
         *self.disk.0.below.lock() = Some(self.dir.path().join(below));
     }
 
+    /// Blocks the network thread of `client` in an append to `t`. Syncs go on until [`HangingBroker::hang`].
+    pub(crate) fn block_network_thread(&self, client: &mut Client) {
+        *self.disk.0.blocks_appends.lock() = true;
+        // Too large to be deferred to the syncer.
+        let batch = broker_replicas::fixture::batch(&[0; 512 * 1024]);
+        client.send(9, &produce_request(batch));
+        wait_until(|| self.disk.0.is_append_blocked.load(Ordering::Relaxed));
+    }
+
     pub(crate) fn release(&self) {
+        *self.disk.0.blocks_appends.lock() = false;
+        self.disk.0.appends_released.notify_all();
         *self.disk.0.below.lock() = None;
         self.disk.0.released.notify_all();
     }
@@ -123,6 +135,9 @@ pub(crate) fn produce_request(batch: bytes::Bytes) -> ProduceRequest {
 struct Hang {
     below: Mutex<Option<PathBuf>>,
     released: Condvar,
+    blocks_appends: Mutex<bool>,
+    appends_released: Condvar,
+    is_append_blocked: AtomicBool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -200,6 +215,11 @@ impl DiskFile for HangingFile {
         self.file.sync_data()
     }
     fn write_all_at(&self, slices: &[IoSlice<'_>], position: u64) -> io::Result<()> {
+        if (std::thread::current().name()).is_some_and(|name| name.starts_with("network-")) {
+            let mut blocks = self.hang.blocks_appends.lock();
+            self.hang.is_append_blocked.store(*blocks, Ordering::Relaxed);
+            self.hang.appends_released.wait_while(&mut blocks, |it| *it);
+        }
         self.file.write_all_at(slices, position)
     }
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {

@@ -10,8 +10,14 @@ use wire::messages::delete_records::{DeleteRecordsPartition, DeleteRecordsReques
 use crate::tests::hanging_disk::{HangingBroker, produce_request};
 
 const TIMEOUT: (&str, &str) = ("log.dir.hang.timeout.ms", "1000");
+/// For tests that need broker 2 to lead until its disk hangs.
+const ONE_THREAD: [(&str, &str); 2] = [("num.network.threads", "1"), ("log.dir.hang.timeout.ms", "4000")];
 
 fn cluster(log_dirs: &[&str]) -> (HangingBroker, HangingBroker) {
+    cluster_with(log_dirs, &[TIMEOUT])
+}
+
+fn cluster_with(log_dirs: &[&str], more: &[(&str, &str)]) -> (HangingBroker, HangingBroker) {
     let controller = HangingBroker::start(&["a"], &[("balancer.enable", "false")]);
     let address = controller.address_of("CONTROLLER").to_string();
     let settings = [
@@ -21,9 +27,8 @@ fn cluster(log_dirs: &[&str]) -> (HangingBroker, HangingBroker) {
         ("controller.quorum.bootstrap.servers", &address),
         ("log.dir.retry.backoff.ms", "20"),
         ("log.dir.failure.timeout.ms", "600000"),
-        TIMEOUT,
     ];
-    let broker = HangingBroker::start(log_dirs, &settings);
+    let broker = HangingBroker::start(log_dirs, &[&settings, more].concat());
     (controller, broker)
 }
 
@@ -52,6 +57,38 @@ fn a_broker_whose_only_disk_hangs_withdraws_until_it_responds() {
 
     broker.release();
     wait_until(|| leadership(&controller).is_some_and(|(_, isr)| isr == 2));
+}
+
+#[test]
+fn clients_are_disconnected_while_their_network_thread_is_blocked_on_the_disk() {
+    let (controller, broker) = cluster_with(&["a"], &ONE_THREAD);
+    broker.create_topic(&[2, 1]);
+    let (idle, mut producer) = (broker.connect(), broker.connect());
+    broker.block_network_thread(&mut producer);
+    // More than the thread's queue of new connections holds.
+    let mut clients: Vec<_> = (0..20).map(|_| broker.connect()).collect();
+    clients.extend([idle, producer]);
+    broker.hang("a");
+    expect_failover(&controller);
+    clients.iter_mut().for_each(testkit::Client::assert_closed);
+
+    broker.release();
+    wait_until(|| leadership(&controller).is_some_and(|(_, isr)| isr == 2));
+    broker.create_named("served-again", &[2]);
+}
+
+#[test]
+fn a_broker_withdraws_if_a_network_thread_stays_blocked_in_a_failed_directory() {
+    let (controller, broker) = cluster_with(&["a", "b"], &ONE_THREAD);
+    for (topic, dir) in [("u", "a"), ("t", "b")] {
+        broker.create_named(topic, &[2, 1]);
+        wait_until(|| broker.dir.path().join(format!("{dir}/{topic}-0")).exists());
+    }
+    let mut producer = broker.connect();
+    broker.block_network_thread(&mut producer);
+    broker.hang("b");
+    expect_failover(&controller);
+    producer.assert_closed();
 }
 
 #[test]

@@ -73,7 +73,7 @@ impl Incoming {
     /// Gives `take` about `wanted` plain bytes at most, or one record. Ready with their number; 0 at the end of the stream.
     pub(crate) fn poll_read(
         &mut self,
-        socket: &mut TcpStream,
+        socket: &mut (impl AsyncRead + AsRef<TcpStream> + Unpin),
         context: &mut Context<'_>,
         wanted: usize,
         mut take: impl FnMut(&[u8]),
@@ -82,7 +82,7 @@ impl Incoming {
             let (begun, first) = (self.begun.len(), record_length(&self.begun));
             let must_read = first.is_none_or(|length| length > begun);
             if must_read {
-                ready!(socket.poll_read_ready(context))?;
+                ready!(socket.as_ref().poll_read_ready(context))?;
             }
             let count = ready!(BATCH.with_borrow_mut(|batch| -> Poll<io::Result<usize>> {
                 let mut filled = begun;

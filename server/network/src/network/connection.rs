@@ -25,6 +25,7 @@ use super::limits::{ByteShare, ConnectionPermit};
 use super::processor::Shared;
 use super::request_queue::{PermitWait, RequestQueue};
 use super::service::SaslGate;
+use super::sockets::{Registered, Sockets};
 use super::steps::Bell;
 use crate::request::{CloseReason, ConnectionInfo, Keeps, Order, Outcome, Pending, Place, Request};
 
@@ -38,12 +39,24 @@ const OUT_BYTES_MAX: usize = 4 * 1024 * 1024;
 const TURNS_MAX: usize = 64;
 
 /// A socket that was accepted, with all that belongs to it.
-pub(super) struct Accepted {
-    pub(super) socket: std::net::TcpStream,
+pub(super) struct Accepted<S = std::net::TcpStream> {
+    pub(super) socket: S,
     /// What the handshake on it has agreed on, where its listener has TLS.
     pub(super) tls: Option<transport::tls::Session>,
     pub(super) info: Arc<ConnectionInfo>,
     pub(super) permit: ConnectionPermit,
+}
+
+impl Accepted {
+    /// See [`Sockets::register`].
+    pub(super) fn register(self, sockets: &Arc<Sockets>) -> Option<Accepted<Registered>> {
+        Some(Accepted {
+            socket: sockets.register(self.info.id, self.socket)?,
+            tls: self.tls,
+            info: self.info,
+            permit: self.permit,
+        })
+    }
 }
 
 /// Why a connection ended.
@@ -123,6 +136,8 @@ impl Step {
 }
 
 pub(super) struct Connection {
+    /// Dropped first, so that a reset is not preceded by a clean end of the TLS session.
+    _registered: Registered,
     framed: FramedConnection,
     info: Arc<ConnectionInfo>,
     /// There where the listener has SASL.
@@ -143,11 +158,15 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    pub(super) fn new(accepted: Accepted, shared: Rc<Shared>) -> std::io::Result<Connection> {
-        let socket = tokio::net::TcpStream::from_std(accepted.socket)?;
+    pub(super) fn new(
+        accepted: Accepted<Registered>,
+        framed: FramedConnection,
+        shared: Rc<Shared>,
+    ) -> Connection {
         let connected = shared.metrics.connected(&accepted.info.listener.name);
-        Ok(Connection {
-            framed: FramedConnection::new(socket, shared.settings.frame_max).secured(accepted.tls),
+        Connection {
+            _registered: accepted.socket,
+            framed: framed.secured(accepted.tls),
             gate: shared.service.gate(&accepted.info),
             info: accepted.info,
             awaited: VecDeque::new(),
@@ -161,7 +180,7 @@ impl Connection {
             shared,
             permit: accepted.permit,
             _connected: connected,
-        })
+        }
     }
 
     /// Serves the connection to its end.
@@ -601,9 +620,6 @@ impl Connection {
 impl Drop for Connection {
     fn drop(&mut self) {
         self.shared.leave(self.info.id);
-        if self.shared.is_withdrawn() {
-            self.framed.reset_on_drop();
-        }
         if std::thread::panicking() {
             tracing::error!(peer = %self.info.peer, "a request handler panicked; closing the connection");
         }

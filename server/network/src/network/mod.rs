@@ -17,6 +17,7 @@ mod processors;
 mod request_queue;
 mod server;
 mod service;
+mod sockets;
 mod steps;
 
 pub use port_holder::PortHolder;

@@ -1,5 +1,5 @@
-//! A processor: one thread with a runtime of its own, and the connections it was given. Nothing of a connection is ever
-//! touched by another thread, so nothing here is locked.
+//! A processor: one thread with a runtime of its own, and the connections it was given. Other threads
+//! touch only their [`Sockets`], so nothing here is locked.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -23,6 +23,7 @@ use super::end_log::EndLog;
 use super::limits::ByteBudget;
 use super::request_queue::RequestQueue;
 use super::service::Service;
+use super::sockets::{Registered, Sockets};
 
 /// Accepted connections that wait for their processor to take them over. Few: they wait as long as it is busy, and
 /// another one may not be.
@@ -55,8 +56,7 @@ pub(super) struct Parts {
     pub(super) budget: Arc<ByteBudget>,
     pub(super) queue: RequestQueue,
     pub(super) end_log: Arc<EndLog>,
-    /// Whether the broker has withdrawn; `None` for the controller's listeners, which go on.
-    pub(super) withdrawn: Option<watch::Receiver<bool>>,
+    pub(super) sockets: Arc<Sockets>,
 }
 
 /// What is configured for every connection.
@@ -76,7 +76,6 @@ pub(super) struct Shared {
     pub(super) settings: Settings,
     pub(super) budget: Arc<ByteBudget>,
     pub(super) queue: RequestQueue,
-    withdrawn: Option<watch::Receiver<bool>>,
     draining: Cell<bool>,
     /// Until when writes are left to request handlers, because the last one inline took long.
     slow_until: Cell<Option<Instant>>,
@@ -88,11 +87,6 @@ impl Shared {
     /// Whether the broker stops: nothing is started any more.
     pub(super) fn draining(&self) -> bool {
         self.draining.get()
-    }
-
-    /// Whether the broker has withdrawn, and resets the connections of this processor.
-    pub(super) fn is_withdrawn(&self) -> bool {
-        self.withdrawn.as_ref().is_some_and(|it| *it.borrow())
     }
 
     /// Whether writes are left to request handlers at present.
@@ -135,7 +129,7 @@ impl Shared {
 /// An acceptor's way to a processor.
 #[derive(Clone)]
 pub(super) struct ProcessorHandle {
-    accepted: mpsc::Sender<(Accepted, Counted)>,
+    accepted: mpsc::Sender<(Accepted<Registered>, Counted)>,
     load: Arc<AtomicUsize>,
 }
 
@@ -157,7 +151,7 @@ impl Drop for Counted {
 
 /// Hands a connection to the processor with the fewest among those that keep up. Waits for the first that does when none
 /// is; the connection is closed when they have ended.
-pub(super) async fn hand_over(processors: &[ProcessorHandle], accepted: Accepted) {
+pub(super) async fn hand_over(processors: &[ProcessorHandle], accepted: Accepted<Registered>) {
     let mut by_load: Vec<&ProcessorHandle> = processors.iter().collect();
     by_load.sort_by_key(|processor| processor.load.load(Ordering::Relaxed));
     let reserved = by_load
@@ -212,14 +206,13 @@ pub(super) fn start(
 
 async fn run(
     parts: Parts,
-    mut accepted: mpsc::Receiver<(Accepted, Counted)>,
+    mut accepted: mpsc::Receiver<(Accepted<Registered>, Counted)>,
     mut phase: watch::Receiver<Phase>,
 ) {
-    let (end_log, mut withdrawn) = (parts.end_log, parts.withdrawn);
+    let (end_log, mut withdrawals) = (parts.end_log, parts.sockets.withdrawals());
     let shared = Rc::new(Shared {
         service: parts.service,
         metrics: parts.metrics,
-        withdrawn: withdrawn.clone(),
         settings: parts.settings,
         budget: parts.budget,
         queue: parts.queue,
@@ -239,10 +232,6 @@ async fn run(
         }
         tokio::select! {
             given = accepted.recv(), if is_given_more => match given {
-                // A reset, as from a broker that is down.
-                Some((accepted, _)) if shared.is_withdrawn() => {
-                    let _ = rustix::net::sockopt::set_socket_linger(&accepted.socket, Some(Duration::ZERO));
-                }
                 Some((accepted, counted)) => {
                     let (shared, end_log) = (shared.clone(), end_log.clone());
                     connections.spawn_local(async move {
@@ -257,8 +246,8 @@ async fn run(
                 }
             },
             Some(_) = connections.join_next(), if !connections.is_empty() => {}
-            // Its metadata may stand still with its disk. Clients that lose the connection ask another broker who leads.
-            Some(()) = next_withdrawal(&mut withdrawn) => connections.abort_all(),
+            // A connection that waits for a response would not notice the reset of its socket.
+            () = withdrawals.next() => connections.abort_all(),
             _ = give_back.tick() => mimalloc::collect(false),
             changed = phase.changed() => {
                 if changed.is_err() {
@@ -270,29 +259,19 @@ async fn run(
     connections.shutdown().await;
 }
 
-/// Returns when the broker withdraws; `None` where it never will.
-async fn next_withdrawal(withdrawn: &mut Option<watch::Receiver<bool>>) -> Option<()> {
-    let withdrawn = withdrawn.as_mut()?;
-    loop {
-        withdrawn.changed().await.ok()?;
-        if *withdrawn.borrow_and_update() {
-            return Some(());
-        }
-    }
-}
-
-async fn serve(accepted: Accepted, shared: Rc<Shared>, end_log: Arc<EndLog>) {
+async fn serve(accepted: Accepted<Registered>, shared: Rc<Shared>, end_log: Arc<EndLog>) {
     let info = accepted.info.clone();
     match shared.service.connection_delay(info.peer.ip()) {
         Some(Duration::ZERO) => {}
         Some(wait) => tokio::time::sleep(wait).await,
         None => return tokio::time::sleep(crate::quotas::CONNECTION_WAIT_MAX).await,
     }
-    match Connection::new(accepted, shared) {
-        Ok(connection) => {
-            let end = connection.run().await;
+    match accepted.socket.open(shared.settings.frame_max) {
+        Ok(Some(framed)) => {
+            let end = Connection::new(accepted, framed, shared).run().await;
             end_log.ended(&info, &end);
         }
+        Ok(None) => {}
         Err(error) => tracing::warn!(peer = %info.peer, %error, "cannot set up a new connection"),
     }
 }
@@ -308,7 +287,7 @@ mod tests {
     use crate::network::limits::ConnectionLimits;
     use crate::request::{ConnectionInfo, ListenerInfo};
 
-    fn accepted() -> Accepted {
+    fn accepted() -> Accepted<Registered> {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap();
         let config = NodeConfig::from_properties(testkit::settings(&[])).unwrap();
@@ -337,6 +316,8 @@ mod tests {
                 .take(address.ip())
                 .unwrap(),
         }
+        .register(&Sockets::new(None))
+        .unwrap()
     }
 
     #[tokio::test]

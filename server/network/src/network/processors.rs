@@ -10,6 +10,7 @@ use tokio::sync::watch;
 
 use super::connection::Accepted;
 use super::processor::{self, Parts, Phase, ProcessorHandle, hand_over};
+use super::sockets::Sockets;
 
 /// See the module.
 pub(super) struct Processors {
@@ -75,7 +76,20 @@ impl Processors {
     /// Gives a connection to one of them, or where there is none to one of `shared`.
     pub(super) async fn take(&self, accepted: Accepted, shared: &Processors) {
         let own = Some(self.serving.load_full()).filter(|own| !own.is_empty());
-        hand_over(&own.unwrap_or_else(|| shared.serving.load_full()), accepted).await;
+        let processors = own.unwrap_or_else(|| shared.serving.load_full());
+        let mut withdrawals = self.sockets().withdrawals();
+        let Some(accepted) = accepted.register(self.sockets()) else {
+            return;
+        };
+        tokio::select! {
+            () = hand_over(&processors, accepted) => {}
+            // All processors may be blocked, and the clients in the backlog have to be rejected too.
+            () = withdrawals.next() => {}
+        }
+    }
+
+    pub(super) fn sockets(&self) -> &Arc<Sockets> {
+        &self.parts.sockets
     }
 
     pub(super) fn have_ended(&self) -> bool {

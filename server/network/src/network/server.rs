@@ -22,6 +22,7 @@ use super::processor::{Parts, Phase, Settings};
 use super::processors::Processors;
 use super::request_queue::{RequestHandlers, RequestQueue};
 use super::service::Service;
+use super::sockets::Sockets;
 use crate::request::ListenerInfo;
 
 /// The pause between two looks whether all connections have ended.
@@ -267,7 +268,7 @@ impl NetworkServer {
             budget: Arc::new(ByteBudget::new(config.queued_max_request_bytes)),
             queue,
             end_log: end_log.clone(),
-            withdrawn: matches!(serves, Serves::Clients).then(|| node.withdrawn.subscribe()),
+            sockets: Sockets::new(matches!(serves, Serves::Clients).then(|| node.withdrawn.subscribe())),
         };
         let processors = Processors::start(parts, phase_receiver, network_threads)?;
         let limits = Arc::new(ConnectionLimits::new(match serves {
