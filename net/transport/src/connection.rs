@@ -93,13 +93,6 @@ impl FramedConnection {
         self.sending.push(frame);
     }
 
-    /// Has the connection end with a reset when it is dropped: what the socket has not sent yet is discarded.
-    pub fn reset_on_drop(&self) {
-        // Where that fails, it is closed as usual.
-        let _ =
-            rustix::net::sockopt::set_socket_linger(self.socket.as_ref(), Some(std::time::Duration::ZERO));
-    }
-
     /// Reads once what the socket has. Ready with the number of bytes; an error at the end of the stream.
     pub fn poll_receive(&mut self, context: &mut Context<'_>) -> Poll<Result<usize, ConnectionError>> {
         let read = self.received.poll_read_from(&mut self.socket, context);

@@ -34,7 +34,9 @@ impl HangingBroker {
         let path = |name: &&str| dir.path().join(name).display().to_string();
         let log_dirs = log_dirs.iter().map(path).collect::<Vec<_>>().join(",");
         let own = [("log.dirs", &*log_dirs), ("broker.session.timeout.ms", "600000")];
-        let config = NodeConfig::from_properties(testkit::settings(&[&own, more].concat())).unwrap();
+        let mut config = NodeConfig::from_properties(testkit::settings(&[&own, more].concat())).unwrap();
+        // Appends stay on the network threads on a loaded machine too.
+        config.network.slow_write_ms = 600_000;
         let mut options = FormatOptions::standalone("test");
         if !config.roles.is_controller() {
             options.initial_controllers = InitialControllers::None;

@@ -11,7 +11,7 @@ use crate::tests::hanging_disk::{HangingBroker, produce_request};
 
 const TIMEOUT: (&str, &str) = ("log.dir.hang.timeout.ms", "1000");
 /// For tests that need broker 2 to lead until its disk hangs.
-const ONE_THREAD: [(&str, &str); 2] = [("num.network.threads", "1"), ("log.dir.hang.timeout.ms", "4000")];
+const ONE_THREAD: [(&str, &str); 2] = [("num.network.threads", "1"), ("log.dir.hang.timeout.ms", "3000")];
 
 fn cluster(log_dirs: &[&str]) -> (HangingBroker, HangingBroker) {
     cluster_with(log_dirs, &[TIMEOUT])
@@ -78,7 +78,18 @@ fn clients_are_disconnected_while_their_network_thread_is_blocked_on_the_disk() 
 }
 
 #[test]
-fn a_broker_withdraws_if_a_network_thread_stays_blocked_in_a_failed_directory() {
+fn new_clients_are_rejected_while_a_blocked_thread_has_all_permitted_connections() {
+    let limit = [("listener.name.plaintext.max.connections", "8")];
+    let (_controller, broker) = cluster_with(&["a"], &[&ONE_THREAD[..], &limit].concat());
+    broker.create_topic(&[2, 1]);
+    broker.block_network_thread(&mut broker.connect());
+    let mut clients: Vec<_> = (0..10).map(|_| broker.connect()).collect();
+    broker.hang("a");
+    clients.iter_mut().for_each(testkit::Client::assert_closed);
+}
+
+#[test]
+fn a_broker_withdraws_if_an_append_stays_blocked_in_a_failed_directory() {
     let (controller, broker) = cluster_with(&["a", "b"], &ONE_THREAD);
     for (topic, dir) in [("u", "a"), ("t", "b")] {
         broker.create_named(topic, &[2, 1]);

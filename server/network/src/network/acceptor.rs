@@ -22,6 +22,7 @@ use super::handshakes::Handshakes;
 use super::limits::{ListenerLimits, Refused};
 use super::processors::Processors;
 use super::server::{Bound, bind_one};
+use super::sockets::reject;
 use crate::request::{ConnectionInfo, ListenerInfo};
 
 /// The pause when the process or the system has no room for another connection (rule 111).
@@ -119,10 +120,16 @@ impl Acceptor {
         listener: &Arc<ListenerInfo>,
         handshakes: &Arc<Handshakes>,
     ) {
+        let sockets = self.shared.sockets();
         loop {
-            self.limits.wait_for_room().await;
+            // A processor that is blocked on a hung disk frees no room.
+            sockets.unless_withdrawn(self.limits.wait_for_room()).await;
             match socket.accept().await {
-                Ok((socket, peer)) => self.accepted(socket, peer, listener, handshakes).await,
+                Ok((socket, _)) if sockets.is_withdrawn() => reject(socket),
+                Ok((socket, peer)) => {
+                    let admission = self.accepted(socket, peer, listener, handshakes);
+                    sockets.unless_withdrawn(admission).await;
+                }
                 Err(error) if is_shortage(&error) => {
                     self.limits.none_left();
                     if let Some(left_out) = self.refusals.permit() {

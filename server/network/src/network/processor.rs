@@ -209,7 +209,7 @@ async fn run(
     mut accepted: mpsc::Receiver<(Accepted<Registered>, Counted)>,
     mut phase: watch::Receiver<Phase>,
 ) {
-    let (end_log, mut withdrawals) = (parts.end_log, parts.sockets.withdrawals());
+    let (end_log, sockets) = (parts.end_log, parts.sockets);
     let shared = Rc::new(Shared {
         service: parts.service,
         metrics: parts.metrics,
@@ -233,11 +233,12 @@ async fn run(
         tokio::select! {
             given = accepted.recv(), if is_given_more => match given {
                 Some((accepted, counted)) => {
-                    let (shared, end_log) = (shared.clone(), end_log.clone());
-                    connections.spawn_local(async move {
+                    let (id, shared, end_log) = (accepted.info.id, shared.clone(), end_log.clone());
+                    let task = connections.spawn_local(async move {
                         let _counted = counted;
                         serve(accepted, shared, end_log).await;
                     });
+                    sockets.set_task(id, task);
                 }
                 // There is one processor too many: what was started is answered, and its clients connect anew.
                 None => {
@@ -246,8 +247,6 @@ async fn run(
                 }
             },
             Some(_) = connections.join_next(), if !connections.is_empty() => {}
-            // A connection that waits for a response would not notice the reset of its socket.
-            () = withdrawals.next() => connections.abort_all(),
             _ = give_back.tick() => mimalloc::collect(false),
             changed = phase.changed() => {
                 if changed.is_err() {

@@ -77,14 +77,10 @@ impl Processors {
     pub(super) async fn take(&self, accepted: Accepted, shared: &Processors) {
         let own = Some(self.serving.load_full()).filter(|own| !own.is_empty());
         let processors = own.unwrap_or_else(|| shared.serving.load_full());
-        let mut withdrawals = self.sockets().withdrawals();
-        let Some(accepted) = accepted.register(self.sockets()) else {
-            return;
-        };
-        tokio::select! {
-            () = hand_over(&processors, accepted) => {}
-            // All processors may be blocked, and the clients in the backlog have to be rejected too.
-            () = withdrawals.next() => {}
+        if let Some(accepted) = accepted.register(self.sockets()) {
+            // All processors may be blocked, and the clients behind this one have to be rejected too.
+            let handover = hand_over(&processors, accepted);
+            self.sockets().unless_withdrawn(handover).await;
         }
     }
 

@@ -5,11 +5,13 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::net::TcpStream;
+use std::os::fd::AsFd;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio::task::AbortHandle;
 use transport::{FramedConnection, ResetHandle};
 
 pub(super) struct Sockets {
@@ -18,7 +20,13 @@ pub(super) struct Sockets {
     by_connection: Mutex<BTreeMap<u64, Entry>>,
 }
 
-enum Entry {
+struct Entry {
+    socket: Socket,
+    /// A task that waits for a response would not notice the reset of its socket.
+    task: Option<AbortHandle>,
+}
+
+enum Socket {
     /// No processor has opened it yet.
     Queued(TcpStream),
     Open(ResetHandle),
@@ -26,13 +34,17 @@ enum Entry {
 
 impl Entry {
     fn reset(self) {
-        match self {
-            Entry::Queued(socket) => {
-                let _ = rustix::net::sockopt::set_socket_linger(&socket, Some(Duration::ZERO));
-            }
-            Entry::Open(handle) => handle.reset(),
+        match self.socket {
+            Socket::Queued(socket) => reject(socket),
+            Socket::Open(handle) => handle.reset(),
         }
+        self.task.iter().for_each(AbortHandle::abort);
     }
+}
+
+/// Closes a socket with a reset, like a broker that is down.
+pub(super) fn reject(socket: impl AsFd) {
+    let _ = rustix::net::sockopt::set_socket_linger(socket, Some(Duration::ZERO));
 }
 
 impl Sockets {
@@ -47,16 +59,24 @@ impl Sockets {
         self.withdrawn.as_ref().is_some_and(|it| *it.borrow())
     }
 
-    /// The withdrawals from now on.
-    pub(super) fn withdrawals(&self) -> Withdrawals {
-        let mut withdrawn = self.withdrawn.clone();
-        withdrawn.iter_mut().for_each(watch::Receiver::mark_unchanged);
-        Withdrawals(withdrawn)
+    /// Runs `work`, but drops it if the broker withdraws or has withdrawn.
+    pub(super) async fn unless_withdrawn(&self, work: impl Future<Output = ()>) {
+        let Some(mut withdrawn) = self.withdrawn.clone() else {
+            return work.await;
+        };
+        tokio::select! {
+            biased;
+            () = work => {}
+            Ok(_) = withdrawn.wait_for(|it| *it) => {}
+        }
     }
 
-    /// Keeps the socket of a new connection. A withdrawn broker resets it instead, like one that is down.
+    /// Keeps the socket of a new connection. A withdrawn broker rejects it instead.
     pub(super) fn register(self: &Arc<Sockets>, connection: u64, socket: TcpStream) -> Option<Registered> {
-        let entry = Entry::Queued(socket);
+        let entry = Entry {
+            socket: Socket::Queued(socket),
+            task: None,
+        };
         // Checked under the lock, so that `reset_at_withdrawals` misses no socket.
         let mut by_connection = self.by_connection.lock();
         if self.is_withdrawn() {
@@ -70,27 +90,25 @@ impl Sockets {
         })
     }
 
-    /// Never returns. The broker's metadata may be frozen with its disk; disconnected clients ask another broker.
-    pub(super) async fn reset_at_withdrawals(&self) {
-        let mut withdrawals = self.withdrawals();
-        loop {
-            withdrawals.next().await;
-            let all = std::mem::take(&mut *self.by_connection.lock());
-            all.into_values().for_each(Entry::reset);
+    /// Has a reset of the connection abort its task.
+    pub(super) fn set_task(&self, connection: u64, task: AbortHandle) {
+        if let Some(entry) = self.by_connection.lock().get_mut(&connection) {
+            entry.task = Some(task);
         }
     }
-}
 
-pub(super) struct Withdrawals(Option<watch::Receiver<bool>>);
+    fn reset_all(&self) {
+        let all = std::mem::take(&mut *self.by_connection.lock());
+        all.into_values().for_each(Entry::reset);
+    }
 
-impl Withdrawals {
-    /// Returns when the broker withdraws, which may be never.
-    pub(super) async fn next(&mut self) {
-        while let Some(withdrawn) = &mut self.0
-            && withdrawn.changed().await.is_ok()
-        {
-            if *withdrawn.borrow_and_update() {
-                return;
+    /// Never returns. The broker's metadata may be frozen with its disk; disconnected clients ask another broker.
+    pub(super) async fn reset_at_withdrawals(&self) {
+        if let Some(mut withdrawn) = self.withdrawn.clone() {
+            while withdrawn.changed().await.is_ok() {
+                if self.is_withdrawn() {
+                    self.reset_all();
+                }
             }
         }
         std::future::pending().await
@@ -107,12 +125,17 @@ impl Registered {
     /// Moves the socket to the calling processor's runtime. `None` if it was reset while queued.
     pub(super) fn open(&self, frame_max: usize) -> io::Result<Option<FramedConnection>> {
         let mut by_connection = self.sockets.by_connection.lock();
-        let Some(Entry::Queued(socket)) = by_connection.remove(&self.connection) else {
+        let Some(Entry {
+            socket: Socket::Queued(socket),
+            task,
+        }) = by_connection.remove(&self.connection)
+        else {
             return Ok(None);
         };
         let socket = tokio::net::TcpStream::from_std(socket)?;
         let (framed, handle) = FramedConnection::with_reset_handle(socket, frame_max);
-        by_connection.insert(self.connection, Entry::Open(handle));
+        let socket = Socket::Open(handle);
+        by_connection.insert(self.connection, Entry { socket, task });
         Ok(Some(framed))
     }
 }
