@@ -67,7 +67,8 @@ impl Sockets {
         tokio::select! {
             biased;
             () = work => {}
-            Ok(_) = withdrawn.wait_for(|it| *it) => {}
+            // `wait_for` returns a read guard, which must be gone when `work` drops a `Registered`.
+            true = async { withdrawn.wait_for(|it| *it).await.is_ok() } => {}
         }
     }
 
@@ -146,5 +147,33 @@ impl Drop for Registered {
         if let Some(entry) = entry.filter(|_| self.sockets.is_withdrawn()) {
             entry.reset();
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Ends the withdrawal from another thread when dropped, and waits for that.
+    struct Recovers(watch::Sender<bool>);
+
+    impl Drop for Recovers {
+        fn drop(&mut self) {
+            let withdrawn = self.0.clone();
+            let watchdog = std::thread::spawn(move || withdrawn.send_replace(false));
+            testkit::wait_until(|| watchdog.is_finished());
+        }
+    }
+
+    #[tokio::test]
+    async fn the_disk_can_recover_while_cancelled_work_is_dropped() {
+        let (sender, withdrawn) = watch::channel(true);
+        let sockets = Sockets::new(Some(withdrawn));
+        let work = async {
+            let _recovers = Recovers(sender);
+            std::future::pending().await
+        };
+        sockets.unless_withdrawn(work).await;
+        assert!(!sockets.is_withdrawn());
     }
 }
