@@ -190,8 +190,10 @@ impl Watchdog {
             stalled: dir.stalled_ticks(),
             has_replicas: dir.hosted.is_some(),
             is_failed: dir.is_failed(),
-            is_known_as_failed: (registered.zip(dir.hosted.as_ref()))
-                .is_some_and(|(online, dir)| !online.is_empty() && !online.contains(&dir.id())),
+            // A partition that is still locked can block network threads, whatever the controller knows.
+            is_known_as_failed: dir.failing.as_ref().is_none_or(JoinHandle::is_finished)
+                && (registered.zip(dir.hosted.as_ref()))
+                    .is_some_and(|(online, dir)| !online.is_empty() && !online.contains(&dir.id())),
         };
         let hangs = check_hangs(&self.dirs.iter().map(state).collect::<Vec<_>>(), TIMEOUT_TICKS);
         for index in hangs.to_fail {
