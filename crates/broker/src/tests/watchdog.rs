@@ -88,8 +88,8 @@ fn new_clients_are_rejected_while_a_blocked_thread_has_all_permitted_connections
     clients.iter_mut().for_each(testkit::Client::assert_closed);
 }
 
-#[test]
-fn a_broker_withdraws_if_an_append_stays_blocked_in_a_failed_directory() {
+/// Returns the controller, the broker, and a producer whose append to the broker's directory `b` is blocked.
+fn block_append_in_second_directory() -> (HangingBroker, HangingBroker, testkit::Client) {
     let (controller, broker) = cluster_with(&["a", "b"], &ONE_THREAD);
     for (topic, dir) in [("u", "a"), ("t", "b")] {
         broker.create_named(topic, &[2, 1]);
@@ -97,9 +97,31 @@ fn a_broker_withdraws_if_an_append_stays_blocked_in_a_failed_directory() {
     }
     let mut producer = broker.connect();
     broker.block_network_thread(&mut producer);
+    (controller, broker, producer)
+}
+
+#[test]
+fn a_broker_withdraws_if_an_append_stays_blocked_in_a_failed_directory() {
+    let (controller, broker, mut producer) = block_append_in_second_directory();
     broker.hang("b");
     expect_failover(&controller);
     producer.assert_closed();
+}
+
+#[test]
+fn a_broker_withdraws_if_an_append_stays_blocked_after_an_io_error() {
+    let (controller, broker, mut producer) = block_append_in_second_directory();
+    let (replicas, path) = (broker.node().replicas().clone(), broker.dir.path().join("b"));
+    let failing = std::thread::spawn(move || replicas.fail_dir(&path));
+    wait_until(|| {
+        let image = controller.node().metadata.image();
+        image.cluster.broker(BrokerId(2)).is_some_and(|it| it.fenced)
+    });
+    producer.assert_closed();
+
+    broker.release();
+    failing.join().unwrap();
+    wait_until(|| leadership(&controller).is_some_and(|(_, isr)| isr == 2));
 }
 
 #[test]

@@ -78,6 +78,8 @@ pub(crate) struct HostedDir {
     holds: Holds,
     health: Arc<DirHealth>,
     failed: AtomicBool,
+    /// Whether the failure has taken all its replicas offline.
+    replicas_offline: AtomicBool,
     /// Why it has failed.
     failure: OnceLock<String>,
     /// What it was when its keeper first looked; one of several only.
@@ -127,6 +129,7 @@ impl HostedDir {
             holds,
             health,
             failed: AtomicBool::new(false),
+            replicas_offline: AtomicBool::new(false),
             failure: OnceLock::new(),
             identity: OnceLock::new(),
             threads: Mutex::default(),
@@ -222,6 +225,11 @@ impl HostedDir {
 
     pub(super) fn is_failed(&self) -> bool {
         self.failed.load(Ordering::Acquire)
+    }
+
+    /// Whether it has failed and all its replicas are offline. Blocked I/O can delay that by holding a partition's lock.
+    pub(super) fn are_replicas_offline(&self) -> bool {
+        self.replicas_offline.load(Ordering::Acquire)
     }
 
     /// Whether clients' records are refused for want of space.
@@ -355,6 +363,7 @@ impl HostedDir {
         for partition in self.members() {
             partition.with(|replica, woken| replica.go_offline(woken));
         }
+        self.replicas_offline.store(true, Ordering::Release);
         self.tell_news();
     }
 

@@ -57,6 +57,8 @@ struct Watched {
     round_ticks: u32,
     /// The thread that fails the directory, which may have to wait for a partition's lock.
     failing: Option<JoinHandle<()>>,
+    /// How long a failure, on any thread, has waited for those locks.
+    failing_ticks: u32,
 }
 
 impl Watched {
@@ -69,6 +71,7 @@ impl Watched {
             round: None,
             round_ticks: 0,
             failing: None,
+            failing_ticks: 0,
         }
     }
 
@@ -86,21 +89,29 @@ impl Watched {
             false => 0,
         };
         self.round = round;
+        self.failing_ticks = match self.is_failed() && !self.are_replicas_offline() {
+            true => self.failing_ticks.saturating_add(1),
+            false => 0,
+        };
     }
 
     /// For how many ticks it has not responded. A sync of records may be large, and gets twice the time; it shows what the
     /// probe misses, such as a partition that is linked to another disk.
     fn stalled_ticks(&self) -> u32 {
-        self.probe_ticks.max(self.round_ticks / 2)
+        self.probe_ticks.max(self.round_ticks / 2).max(self.failing_ticks)
     }
 
     fn is_failed(&self) -> bool {
         self.hosted.as_ref().is_some_and(|dir| dir.is_failed())
     }
 
+    fn are_replicas_offline(&self) -> bool {
+        self.hosted.as_ref().is_some_and(|dir| dir.are_replicas_offline())
+    }
+
     /// Whether it has failed and no thread is left in it, so that its file can be closed.
     fn is_done(&self) -> bool {
-        self.is_failed()
+        self.are_replicas_offline()
             && !self.probe.is_pending()
             && (self.failing.as_ref()).is_none_or(|it| it.is_finished() && self.round.is_none())
     }
@@ -160,12 +171,12 @@ impl Watchdog {
         Some(())
     }
 
-    /// Takes in the directories that work, and lets go of those that have failed.
+    /// Watches each directory until its failure is complete.
     fn follow_dirs(&mut self, replicas: &Replicas) {
         let metadata_dir = &self.monitor.config.metadata_log_dir;
         self.dirs
             .retain(|dir| !dir.is_done() || dir.log_dir.path() == metadata_dir);
-        for hosted in replicas.dirs.working() {
+        for hosted in replicas.dirs.iter().filter(|dir| !dir.are_replicas_offline()) {
             let is_it = |dir: &&mut Watched| Arc::ptr_eq(&dir.log_dir, hosted.log_dir());
             if let Some(known) = self.dirs.iter_mut().find(is_it) {
                 known.hosted.get_or_insert_with(|| hosted.clone());
@@ -191,7 +202,7 @@ impl Watchdog {
             has_replicas: dir.hosted.is_some(),
             is_failed: dir.is_failed(),
             // A partition that is still locked can block network threads, whatever the controller knows.
-            is_known_as_failed: dir.failing.as_ref().is_none_or(JoinHandle::is_finished)
+            is_known_as_failed: dir.failing_ticks == 0
                 && (registered.zip(dir.hosted.as_ref()))
                     .is_some_and(|(online, dir)| !online.is_empty() && !online.contains(&dir.id())),
         };
@@ -228,7 +239,7 @@ impl Watchdog {
                     event = "log_dir_hung",
                     %path,
                     timeout_ms,
-                    "log directory {path} is hung: fsync did not complete within {timeout_ms} ms \
+                    "log directory {path} is hung: disk I/O did not complete within {timeout_ms} ms \
                      (log.dir.hang.timeout.ms); this broker requests fencing and rejects clients until the \
                      disk responds; affects {affected}"
                 );
