@@ -90,9 +90,10 @@ impl Cluster {
             power_cut_ms: 0,
         };
         // Timeouts are a third of the defaults: a round mostly waits for them.
+        // Replicas are compared byte for byte, so none may compact: a truncation can roll `__consumer_offsets` on one alone.
         let shared = format!(
             "default.replication.factor=3\nmin.insync.replicas=2\n\
-             offsets.topic.replication.factor=3\noffsets.topic.num.partitions=5\n\
+             offsets.topic.replication.factor=3\noffsets.topic.num.partitions=5\nlog.cleaner.min.compaction.lag.ms=86400000\n\
              broker.heartbeat.interval.ms={HEARTBEAT_MS}\nbroker.session.timeout.ms={SESSION_MS}\nreplica.lag.time.max.ms=10000\n\
              leader.imbalance.check.interval.seconds=10\nauto.create.topics.enable=false"
         );
