@@ -1,7 +1,7 @@
 //! A cluster is mirrored while its nodes, those of the target and the mirror itself are killed, again and again.
 //!
 //! The source is filled in waves. In each, everybody is killed once or twice, at chosen numbers of bytes, so that data flows
-//! when it happens; meanwhile librdkafka compares the wave before and deletes it on both sides, which keeps the disk small.
+//! when it happens; meanwhile librdkafka compares the wave before and deletes compared records, which keeps the disk small.
 //! At the end the target has nothing more, and the same ends, group offsets and ACLs. The clients are in `peers/mirror`.
 
 use std::fs;
@@ -116,16 +116,18 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
 
 impl Campaign {
     fn start(binary: &Path, home: &Path, options: &Options) -> Result<Campaign> {
-        let theirs = match options.from {
-            Maker::Kafka => Path::new(KAFKA_NODE),
-            Maker::Gracchus => binary,
+        let (theirs, deletion_lag) = match options.from {
+            // A killed Kafka broker can forget the sequence number of a deleted batch, which is fatal for a transactional
+            // producer. A comparison can reach the end of the next wave, so a lag of two keeps a complete wave.
+            Maker::Kafka => (Path::new(KAFKA_NODE), "2"),
+            Maker::Gracchus => (binary, "0"),
         };
         let source = Cluster::start_with(binary, &home.join("source"), 1, [theirs; 3], &[], &[SETTINGS])?;
         let target = Cluster::start(binary, &home.join("target"), &[SETTINGS, "min.insync.replicas=2"])?;
         let mut write = Script::command("mirror/write.py");
         let mut judge = Script::command("mirror/judge.py");
         write.args([&source.bootstrap(), COPIES[0]]);
-        judge.args([source.bootstrap(), target.bootstrap()]);
+        judge.args([&source.bootstrap(), &target.bootstrap(), deletion_lag]);
         Ok(Campaign {
             mirror: None,
             writer: Script::start(&mut write, home.join("write.log"))?,

@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
-"""Compares a mirror with its source by librdkafka: judge.py SOURCE TARGET
+"""Compares a mirror with its source by librdkafka: judge.py SOURCE TARGET LAG
 
 The source is read as committed, the target with all that it holds. Each order is answered by one line, `equal BYTES RECORDS`
 with all that has been compared, or `different: WHAT`. Nodes may fail meanwhile.
 
-    compare     goes on up to where the source ends now, waiting for the target; then deletes on both sides what is compared
+    compare     goes on up to where the source ends now, waiting for the target; then deletes compared records on both sides
     rest        the same when nothing is written any more, without deleting; and the target has nothing else, the same
                 ends, the same offsets of groups, and the rules of access that are given to the source
     control     topics that are written by hand to both sides: each that differs has to be seen to, and the other not
+
+The source's records are deleted LAG comparisons after the target's.
 """
 import os, sys, time
 from collections import deque
@@ -101,6 +103,7 @@ class Comparison:
     def __init__(self, topic, partitions):
         self.starts = {(topic, partition): 0 for partition in range(partitions)}
         self.bytes = self.records = 0
+        self.recent_starts: deque[dict[tuple[str, int], int]] = deque([dict(self.starts)], maxlen=int(sys.argv[3]) + 1)
 
     def go_on(self):
         wanted = {place: records for place, records in source.to_the_end(self.starts).items() if records}
@@ -139,10 +142,11 @@ class Comparison:
 def compare():
     for each in comparisons:
         each.go_on()
-        for side in source, target:
+        each.recent_starts.append(dict(each.starts))
+        for side, starts in (source, each.recent_starts[0]), (target, each.starts):
             try:
                 # Groups are a little behind the end.
-                side.delete({place: max(offset - 50, 0) for place, offset in each.starts.items()})
+                side.delete({place: max(offset - 50, 0) for place, offset in starts.items()})
             except KafkaException as e:
                 print(f"the {side.name} deletes nothing this time: {e}", file=sys.stderr, flush=True)
 
