@@ -85,8 +85,8 @@ pub struct ShareConsumer {
     stale_sessions: BTreeSet<i32>,
     under_way: JoinSet<(Session, Outcome)>,
     rotation: Rotation,
-    /// When the last request was sent, or found to be overdue.
-    waiting_since: Instant,
+    /// By broker with a request in flight, when its response is overdue.
+    overdue_at: BTreeMap<i32, Instant>,
     /// What has come and was not given out yet, with the broker that it is from.
     ready: Vec<(i32, ShareRecord)>,
     /// What was given out and is not done with, with its broker.
@@ -124,7 +124,7 @@ impl ShareConsumer {
             stale_sessions: BTreeSet::new(),
             under_way: JoinSet::new(),
             rotation: Rotation::default(),
-            waiting_since: Instant::now(),
+            overdue_at: BTreeMap::new(),
             ready: Vec::new(),
             held: BTreeMap::new(),
             unjudged: BTreeSet::new(),
@@ -178,15 +178,12 @@ impl ShareConsumer {
                 return Ok(self.give_out());
             }
             self.fetch()?;
+            let overdue = self.refresh_leaders_if_overdue();
             let membership = self.membership.as_mut().ok_or_else(not_subscribed)?;
-            let overdue = self.waiting_since + self.reader.config.fetch_max_wait + RESPONSE_GRACE;
             tokio::select! {
                 Some(ended) = self.under_way.join_next() => self.take(ended)?,
                 () = membership.changed() => {}
-                () = sleep_until(overdue), if !self.under_way.is_empty() => {
-                    self.waiting_since = Instant::now();
-                    membership.look_again();
-                }
+                () = sleep_until(overdue.unwrap_or_else(Instant::now)), if overdue.is_some() => {}
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => return Ok(Vec::new()),
             }
         }
@@ -266,6 +263,21 @@ impl ShareConsumer {
             membership.leave().await;
         }
         std::mem::take(&mut self.acknowledged).into_values().collect()
+    }
+
+    fn response_deadline(&self) -> Instant {
+        Instant::now() + self.reader.config.fetch_max_wait + RESPONSE_GRACE
+    }
+
+    /// Returns when to check again.
+    fn refresh_leaders_if_overdue(&mut self) -> Option<Instant> {
+        let (now, next) = (Instant::now(), self.response_deadline());
+        let membership = self.membership.as_ref()?;
+        for overdue in self.overdue_at.values_mut().filter(|it| **it <= now) {
+            *overdue = next;
+            membership.look_again();
+        }
+        self.overdue_at.values().min().copied()
     }
 
     /// Waits for the requests that are under way.
@@ -366,7 +378,7 @@ impl ShareConsumer {
         if !verdicts.is_empty() {
             self.carrying.insert(broker);
         }
-        self.waiting_since = Instant::now();
+        self.overdue_at.insert(broker, self.response_deadline());
         self.under_way.spawn(session.run(errand, verdicts));
         true
     }
@@ -377,6 +389,7 @@ impl ShareConsumer {
         let broker = session.broker();
         self.sessions.insert(broker, Some(session));
         self.carrying.remove(&broker);
+        self.overdue_at.remove(&broker);
         self.rotation.request_ended(broker, outcome.records.len());
         self.ready
             .extend(outcome.records.into_iter().map(|record| (broker, record)));

@@ -48,6 +48,7 @@ use wire::messages::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
 };
 use wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
+use wire::messages::share_fetch::{ShareFetchRequest, ShareFetchResponse};
 use wire::messages::share_group_heartbeat::{
     Assignment, ShareGroupHeartbeatRequest, ShareGroupHeartbeatResponse, TopicPartitions,
 };
@@ -57,7 +58,7 @@ use wire::records::{Batch, DecompressionLimit};
 use wire::{ApiKey, Message, Reader, Records, Request, Writer};
 
 const TOPIC_ID: Uuid = Uuid([3; 16]);
-const NODE: i32 = 5;
+pub(crate) const NODE: i32 = 5;
 const DEAD_NODE: i32 = 6;
 pub(crate) const OTHER_NODE: i32 = 7;
 
@@ -101,6 +102,10 @@ pub(crate) struct State {
     pub(crate) versions_max: BTreeMap<ApiKey, i16>,
     /// Who leads all partitions and in which epoch, where that is not this broker in the first.
     pub(crate) leader: Option<(i32, i32)>,
+    /// Overrides `leader` for single partitions.
+    pub(crate) leaders: BTreeMap<i32, (i32, i32)>,
+    /// How many share sessions each partition was added to.
+    pub(crate) share_sessions: BTreeMap<i32, usize>,
     /// What answers to Produce and Fetch say of a quota.
     pub(crate) throttle_ms: i32,
     /// Where the logs begin.
@@ -261,8 +266,10 @@ fn answer(
             error_code,
             ..LeaveGroupResponse::default()
         }),
-        ApiKey::ShareGroupHeartbeat => reply!(ShareGroupHeartbeatRequest, |_, _, _| share_assignment()),
-        ApiKey::ShareFetch => return None,
+        ApiKey::ShareGroupHeartbeat => reply!(ShareGroupHeartbeatRequest, share_assignment),
+        ApiKey::ShareFetch => {
+            encode::<ShareFetchRequest>(header, version, &share_fetch(state, reader, version)?)
+        }
         ApiKey::OffsetCommit => reply!(OffsetCommitRequest, offset_commit),
         ApiKey::OffsetFetch => reply!(OffsetFetchRequest, offset_fetch),
         ApiKey::ListGroups => reply!(ListGroupsRequest, |_, _, _| ListGroupsResponse::default()),
@@ -285,10 +292,21 @@ fn answer(
     })
 }
 
-fn share_assignment() -> ShareGroupHeartbeatResponse {
+/// Never responds to a request that adds partition 0, and has no records of the others.
+fn share_fetch(state: &mut State, mut reader: Reader, version: i16) -> Option<ShareFetchResponse> {
+    let request = ShareFetchRequest::decode(&mut reader, version).unwrap();
+    let partitions = request.topics.iter().flat_map(|it| &it.partitions);
+    let added: Vec<i32> = partitions.map(|it| it.partition_index).collect();
+    for index in &added {
+        *state.share_sessions.entry(*index).or_default() += 1;
+    }
+    (!added.contains(&0)).then(ShareFetchResponse::default)
+}
+
+fn share_assignment(state: &mut State, _: ShareGroupHeartbeatRequest, _: i16) -> ShareGroupHeartbeatResponse {
     let topic_partitions = vec![TopicPartitions {
         topic_id: TOPIC_ID,
-        partitions: vec![0],
+        partitions: (0..state.partitions).collect(),
     }];
     ShareGroupHeartbeatResponse {
         member_epoch: 1,
@@ -353,10 +371,11 @@ fn metadata(
     address: SocketAddr,
     error: i16,
 ) -> MetadataResponse {
+    let leader = |index| state.leaders.get(&index).copied().or(state.leader);
     let partition = |index| MetadataResponsePartition {
         partition_index: index,
-        leader_id: state.leader.map_or(NODE, |(id, _)| id),
-        leader_epoch: state.leader.map_or(0, |(_, epoch)| epoch),
+        leader_id: leader(index).map_or(NODE, |(id, _)| id),
+        leader_epoch: leader(index).map_or(0, |(_, epoch)| epoch),
         replica_nodes: vec![NODE],
         isr_nodes: vec![NODE],
         ..MetadataResponsePartition::default()

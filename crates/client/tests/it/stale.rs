@@ -10,7 +10,7 @@ use test_cluster::TestCluster;
 use wire::ApiKey;
 use wire::messages::fetch::PartitionData;
 
-use crate::fake_broker::{FakeBroker, OTHER_NODE};
+use crate::fake_broker::{FakeBroker, NODE, OTHER_NODE};
 use crate::fetching::{client, config, create, one_broker, t, until, write};
 use crate::redirected::{append, next};
 
@@ -77,12 +77,18 @@ async fn an_epoch_that_no_broker_knows_delays_a_reset_only_for_a_while() {
     poll_until(&mut consumer, |it| it.position(&t(0)) == Some(0)).await;
 }
 
+/// A share consumer of `t` whose requests do not time out.
+fn share_consumer(broker: &FakeBroker) -> ShareConsumer {
+    let client = broker.client_with(|it| it.request_timeout = Duration::from_secs(3600));
+    let mut consumer = ShareConsumer::new(client, ShareConsumerConfig::default().group_id("g")).unwrap();
+    consumer.subscribe(&["t".to_owned()]);
+    consumer
+}
+
 #[tokio::test]
 async fn a_share_consumer_leaves_a_silent_broker_that_still_claims_to_lead() {
     let old = FakeBroker::start(1).await;
-    let client = old.client_with(|it| it.request_timeout = Duration::from_secs(3600));
-    let mut consumer = ShareConsumer::new(client, ShareConsumerConfig::default().group_id("g")).unwrap();
-    consumer.subscribe(&["t".to_owned()]);
+    let mut consumer = share_consumer(&old);
     let mut fetches_from = async |broker: &FakeBroker| {
         assert_eq!(consumer.poll(MOMENT).await.unwrap(), []);
         broker.state().seen.contains_key(&ApiKey::ShareFetch)
@@ -90,6 +96,21 @@ async fn a_share_consumer_leaves_a_silent_broker_that_still_claims_to_lead() {
     until(async || fetches_from(&old).await).await;
     let new = successor_of(&old).await;
     until(async || fetches_from(&new).await).await;
+}
+
+#[tokio::test]
+async fn a_share_consumer_leaves_a_silent_broker_while_another_one_responds() {
+    let broker = FakeBroker::start(2).await;
+    broker.state().other_broker = Some(broker.address);
+    broker.state().leaders.insert(0, (OTHER_NODE, 0));
+    let mut consumer = share_consumer(&broker);
+    let mut sessions_of_partition_0 = async || {
+        assert_eq!(consumer.poll(MOMENT).await.unwrap(), []);
+        broker.state().share_sessions.get(&0).copied()
+    };
+    until(async || sessions_of_partition_0().await == Some(1)).await;
+    broker.state().leaders.insert(0, (NODE, 1));
+    until(async || sessions_of_partition_0().await == Some(2)).await;
 }
 
 fn at(offset: i64) -> Offsets {
