@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use client::{
     ClientError, CommittedOffset, ConsumerEvent, ConsumerRecord, ErrorCode, OffsetReset, Offsets, TopicIds,
-    TopicPartition,
+    TopicPartition, Uuid,
 };
 use parking_lot::Mutex;
 use pyo3::prelude::*;
@@ -69,11 +69,18 @@ struct Ready {
 }
 
 impl Ready {
-    fn pop(&mut self) -> Option<ConsumerRecord> {
+    /// The next record, and the id of its topic.
+    fn pop(&mut self) -> Option<(ConsumerRecord, Uuid)> {
         let record = self.records.pop_front()?;
         let next = (record.offset.saturating_add(1), record.leader_epoch);
         self.given.insert(record.partition.clone(), next);
-        Some(record)
+        let topic_id = self.topic_id(&record.partition);
+        Some((record, topic_id))
+    }
+
+    /// Zero when unknown.
+    fn topic_id(&self, partition: &TopicPartition) -> Uuid {
+        self.topic_ids.get(partition).copied().unwrap_or_default()
     }
 
     fn note_topic_ids(&mut self, consumer: &client::Consumer) {
@@ -89,7 +96,7 @@ impl Ready {
             .map(|it| (it, delivered.clone()));
         let mut ids = consumer.topic_ids(&offsets.collect());
         for (partition, id) in &mut ids {
-            let before = self.topic_ids.get(partition).copied().unwrap_or_default();
+            let before = self.topic_id(partition);
             if id.is_zero() {
                 *id = before;
             } else if !before.is_zero() && before != *id {
@@ -207,7 +214,9 @@ impl Consumer {
         let mut ready = self.ready.lock();
         let record = (Instant::now() < ready.due).then(|| ready.pop()).flatten();
         drop(ready);
-        record.map(|record| Message::read(py, record)).transpose()
+        record
+            .map(|(record, topic_id)| Message::read(py, record, topic_id))
+            .transpose()
     }
 
     /// The same until a list has `count`. Not returned: Ctrl-C may come between a call and the use of its result.
@@ -219,7 +228,7 @@ impl Consumer {
         drop(ready);
         records
             .into_iter()
-            .try_for_each(|record| into.append(Message::read(py, record)?))
+            .try_for_each(|(record, topic_id)| into.append(Message::read(py, record, topic_id)?))
     }
 
     /// Waits a short while for records, or for partitions that are `assigned`, `revoking` or `lost`.
@@ -242,6 +251,21 @@ impl Consumer {
     fn recreated(&self) -> Vec<Place> {
         let recreated = std::mem::take(&mut self.ready.lock().recreated);
         recreated.iter().map(place_of).collect()
+    }
+
+    /// Whether `message` was read from a topic that has since been re-created. False for any other object.
+    fn is_of_deleted_topic(&self, message: &Bound<'_, PyAny>) -> bool {
+        let Ok(message) = message.extract::<PyRef<'_, Message>>() else {
+            return false;
+        };
+        let (Some(topic), Some(index)) = (&message.topic, message.partition) else {
+            return false;
+        };
+        let current = self
+            .ready
+            .lock()
+            .topic_id(&TopicPartition::new(topic.clone(), index));
+        !message.topic_id.is_zero() && !current.is_zero() && message.topic_id != current
     }
 
     fn given(&self) -> Vec<(Place, (i64, i32))> {
@@ -347,17 +371,18 @@ impl Consumer {
         self.with(py, |consumer| consumer.resume(&partitions_of(places)))
     }
 
-    fn commit(&self, py: Python<'_>, offsets: Vec<Offset>) -> PyResult<Commit> {
+    /// `message` is the one that the offsets were taken from, or `None`.
+    fn commit(&self, py: Python<'_>, offsets: Vec<Offset>, message: &Bound<'_, PyAny>) -> PyResult<Commit> {
         let (offsets, (ends, outcome)) = (offsets_of(offsets), watch::channel(None));
         let begun = self.with(py, |consumer| {
             // Another thread may have polled since Python collected them.
-            if self
+            let is_recreated = self
                 .ready
                 .lock()
                 .recreated
                 .iter()
-                .any(|it| offsets.contains_key(it))
-            {
+                .any(|it| offsets.contains_key(it));
+            if is_recreated || self.is_of_deleted_topic(message) {
                 let (what, error) = ("committing offsets".into(), ErrorCode::UnknownTopicId.into());
                 ends.send_replace(Some(Err(ClientError::Broker { what, error })));
                 return Ok(());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use client::{ConsumerRecord, TimestampType};
+use client::{ConsumerRecord, TimestampType, Uuid};
 use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList};
@@ -15,6 +15,8 @@ pub(crate) const LOG_APPEND_TIME: u8 = 2;
 #[pyclass(module = "gracchus")]
 pub(crate) struct Message {
     pub(crate) topic: Option<Arc<str>>,
+    /// The topic that a consumer read it from; zero when unknown.
+    pub(crate) topic_id: Uuid,
     pub(crate) partition: Option<i32>,
     pub(crate) offset: Option<i64>,
     pub(crate) leader_epoch: Option<i32>,
@@ -28,7 +30,7 @@ pub(crate) struct Message {
 
 impl Message {
     /// Copies, so that a message which is kept does not keep a broker's whole answer.
-    pub(crate) fn read(py: Python<'_>, record: ConsumerRecord) -> PyResult<Message> {
+    pub(crate) fn read(py: Python<'_>, record: ConsumerRecord, topic_id: Uuid) -> PyResult<Message> {
         let copy = |bytes: Option<&[u8]>| bytes.map(|bytes| PyBytes::new(py, bytes).into_any().unbind());
         let mut headers = None;
         if !record.headers.is_empty() {
@@ -40,6 +42,7 @@ impl Message {
         }
         Ok(Message {
             topic: Some(record.partition.topic),
+            topic_id,
             partition: Some(record.partition.partition),
             offset: Some(record.offset),
             leader_epoch: Some(record.leader_epoch).filter(|epoch| *epoch >= 0),

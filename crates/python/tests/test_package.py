@@ -102,6 +102,21 @@ class Package(unittest.TestCase):
         consumer.store_offsets(first)
         self.assertEqual(consumer.commit(asynchronous=False)[0].offset, 1)
 
+    def test_a_message_of_a_deleted_topic_is_neither_stored_nor_committed_for_its_successor(self):
+        topic, consumer = self.topic(records=3), self.consumer(enable_auto_commit=False, enable_auto_offset_store=False)
+        consumer.assign([TopicPartition(topic, 0)])
+        old = consumer.consume(3, PATIENCE)[2]
+        AdminClient(CLUSTER).delete_topics([topic])[topic].result(PATIENCE)
+        self.topic(records=5)
+        while (first := consumer.poll(PATIENCE)).error():
+            pass
+        self.assertFails(KafkaError.UNKNOWN_TOPIC_ID, lambda: consumer.commit(old, asynchronous=False))
+        consumer.store_offsets(first)
+        consumer.store_offsets(old)
+        self.assertEqual(consumer.commit(asynchronous=False)[0].offset, 1)
+        consumer.commit(consumer.poll(PATIENCE), asynchronous=False)
+        self.assertEqual(self.committed(topic), 2)
+
     def test_a_position_behind_a_marker_has_the_leader_epoch_of_the_marker(self):
         topic, consumer = self.topic(records=1), self.consumer(enable_auto_commit=False)
         consumer.assign([TopicPartition(topic, 0)])

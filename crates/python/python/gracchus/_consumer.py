@@ -346,7 +346,8 @@ class Consumer(Client):
             own = {at: it for at, it in marks.items() if at in self._assigned}
             if self._consumer and marks and not own:
                 raise failure(KafkaError._STATE, "the partition is not assigned to this consumer")
-            self._stored.update(own)
+            if not self._consumer.is_of_deleted_topic(message):
+                self._stored.update(own)
 
     def commit(self, message: Message | None = None, offsets: list[TopicPartition] | None = None,
                asynchronous: bool = True) -> list[TopicPartition] | None:
@@ -361,7 +362,7 @@ class Consumer(Client):
                 if asynchronous:
                     return None
                 raise failure(KafkaError._NO_OFFSET, "no stored offsets to commit")
-            commit = self._consumer.commit(list(marks.items()))
+            commit = self._consumer.commit(list(marks.items()), message)
             self._commits.append((commit, marks))
         if asynchronous:
             return None
