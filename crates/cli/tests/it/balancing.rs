@@ -169,16 +169,17 @@ fn a_drain_that_crawls_names_the_throttle_that_was_forgotten() {
     });
     let mut drain = begin(&["broker", "drain", "3", "-b", &cluster.servers]);
     let said = BufReader::new(drain.stderr.take().unwrap()).lines();
-    let throttle = "leader.replication.throttled.rate=1 on broker 3;";
     let mut others = Vec::new();
     let mut lines = said
         .take(20)
         .map(Result::unwrap)
         .inspect(|it| others.push(it.clone()));
-    let is_named = lines.any(|line| line.contains(throttle));
+    let is_named = lines.any(|line| line.contains("leader.replication.throttled.rate=1 on broker 3;"));
+    on("config set --broker 3 leader.replication.throttled.rate=2").ok();
+    let is_updated = lines.any(|line| line.contains("leader.replication.throttled.rate=2 on broker 3;"));
     let _ = drain.kill();
     let output = drain.wait_with_output().unwrap();
-    assert!(is_named, "{others:#?} {output:?}");
+    assert!(is_named && is_updated, "{others:#?} {output:?}");
 }
 
 #[test]

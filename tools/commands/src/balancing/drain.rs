@@ -98,8 +98,6 @@ async fn follow(
     before: &Look,
     at_the_end: &str,
 ) -> anyhow::Result<()> {
-    let brokers: Vec<i32> = before.told.keys().copied().collect();
-    let hints = throttles::hints(client, &brokers, &views::moves::BETWEEN_BROKERS, "the drain").await;
     let at_first = left(before, id);
     let mut watch = Watch::new(format, &format!("draining broker {id}"), "replicas", at_first);
     let (mut was_heard, mut stuck) = (false, 0);
@@ -132,16 +130,17 @@ async fn follow(
             return give_up(format, id, &blocked);
         }
         // What ends the watch is said at its end.
-        watch.show(
-            &look,
-            left,
-            if is_stuck {
-                Vec::new()
-            } else {
-                [blocked_lines(&blocked), hints.clone()].concat()
-            },
-        );
+        let obstacles = match is_stuck {
+            true => Vec::new(),
+            false => [blocked_lines(&blocked), throttle_hints(client, &look).await].concat(),
+        };
+        watch.show(&look, left, obstacles);
     }
+}
+
+async fn throttle_hints(client: &Client, look: &Look) -> Vec<String> {
+    let responding: Vec<i32> = look.told.keys().copied().collect();
+    throttles::hints(client, &responding, &views::moves::BETWEEN_BROKERS, "the drain").await
 }
 
 fn give_up(format: Format, id: i32, blocked: &[Blocked]) -> anyhow::Result<()> {
