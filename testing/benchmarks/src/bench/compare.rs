@@ -93,7 +93,7 @@ pub(super) fn has_cell(row: &str, broker: Subject) -> bool {
 }
 
 /// The page. `previous` is what `--previous` named.
-pub(super) fn page(results: &Results, previous: &str) -> String {
+pub(super) fn page(results: &Results, previous: Option<&str>) -> String {
     let one = |figure| PRODUCERS.map(|(row, _, name)| (name, row, figure)).to_vec();
     let three = |figure| PRODUCERS.map(|(_, row, name)| (name, row, figure)).to_vec();
     let consume = |figure| CONSUMERS.map(|(row, name)| (name, row, figure)).to_vec();
@@ -134,14 +134,23 @@ pub(super) fn page(results: &Results, previous: &str) -> String {
         ("{latency}", "Milliseconds", latencies.to_vec()),
         ("{failover}", "Seconds", pauses.to_vec()),
     ];
-    let text = TEXT
-        .replace("{previous}", previous)
+    let text = template(previous)
         .replace("{setup}", &setup(results))
         .replace("{memory}", &memory(results))
         .replace("{disk}", &disk(results));
     tables.iter().fold(text, |text, (place, unit, lines)| {
         text.replace(place, &table(results, unit, lines))
     })
+}
+
+fn template(previous: Option<&str>) -> String {
+    const NAME: &str = "{previous}";
+    if let Some(name) = previous {
+        return TEXT.replace(NAME, name);
+    }
+    let text = TEXT.replace(&format!(" --previous {NAME}"), "");
+    let lines = text.split_inclusive('\n');
+    lines.filter(|line| !line.contains(NAME)).collect()
 }
 
 /// Each broker's highest peak over all rows: a resumed run gives the last ones a fresh broker.
@@ -255,8 +264,15 @@ mod tests {
     fn peak_memory_is_that_of_the_highest_row() {
         let peaks = [("produce-6g", 120.0), ("consume-cold", 40.0)];
         let samples = peaks.map(|(row, peak)| Sample::new(row, Durable, 1, Ok((named([(PEAK, peak)]), 0.0))));
-        let page = page(&collect(&samples), "");
+        let page = page(&collect(&samples), None);
         assert!(page.contains("| One node | 120 (120–120) |"), "{page}");
+    }
+
+    #[test]
+    fn a_run_without_an_earlier_build_does_not_mention_one() {
+        let page = page(&Results::default(), None);
+        assert!(page.contains("$ cargo xtask bench --compare\n"), "{page}");
+        assert!(!page.to_lowercase().contains("previous"), "{page}");
     }
 
     #[test]
@@ -275,7 +291,7 @@ mod tests {
                 Ok((named([("MB/s", rate)]), 0.0)),
             )
         });
-        let page = page(&collect(&samples), "1a2b");
+        let page = page(&collect(&samples), Some("1a2b"));
         assert!(page.contains("--previous 1a2b\n"), "{page}");
         assert!(
             page.contains("| MB/s | Gracchus | Kafka | Gracchus ÷ Kafka |"),

@@ -161,7 +161,8 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         }
         if let Some(page) = options.compare.as_ref().filter(|_| finished) {
             let results = results::with_machine(&bench, ledger.samples())?;
-            std::fs::write(page, compare::page(&results, &options.previous_name))?;
+            let previous = options.previous.as_ref().map(|_| &*options.previous_name);
+            std::fs::write(page, compare::page(&results, previous))?;
         }
         return Ok(finished);
     }
