@@ -30,7 +30,7 @@ fn unpacked(name: &str) -> TempDir {
     dir
 }
 
-/// Node 1, the only voter, unless `more` says otherwise. Nothing expires, however old the files are by now.
+/// Node 1, the only voter, unless `more` says otherwise. Nothing expires or rolls, however old the files are by now.
 fn config(dir: &Path, controller: &str, more: &[(&str, &str)]) -> NodeConfig {
     let listeners = format!("PLAINTEXT://127.0.0.1:0,CONTROLLER://{controller}");
     let voters = format!("1@{controller}");
@@ -38,6 +38,7 @@ fn config(dir: &Path, controller: &str, more: &[(&str, &str)]) -> NodeConfig {
         ("listeners", &*listeners),
         ("controller.quorum.voters", &*voters),
         ("log.retention.ms", "-1"),
+        ("log.roll.hours", "2000000000"),
         ("offsets.retention.minutes", "2000000000"),
         ("replica.fetch.max.bytes", "300"),
     ];

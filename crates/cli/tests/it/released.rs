@@ -70,6 +70,8 @@ fn a_cluster_is_restored_from_a_bucket_of_format_2() {
         authorizer,
         "--override",
         "super.users=User:ANONYMOUS",
+        "--override",
+        "log.retention.ms=-1",
     ]);
     let plan = dev
         .run(&words(&format!(
