@@ -14,7 +14,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use model::{TopicPartition, Uuid};
-use tokio::task::{JoinError, JoinSet};
+use tokio::task::{AbortHandle, JoinError, JoinSet};
 use tokio::time::{Instant, sleep_until};
 
 use crate::client::Client;
@@ -85,8 +85,8 @@ pub struct ShareConsumer {
     stale_sessions: BTreeSet<i32>,
     under_way: JoinSet<(Session, Outcome)>,
     rotation: Rotation,
-    /// By broker with a request in flight, when its response is overdue.
-    overdue_at: BTreeMap<i32, Instant>,
+    /// By broker, the task of its request and when the response is overdue.
+    overdue_at: BTreeMap<i32, (AbortHandle, Instant)>,
     /// What has come and was not given out yet, with the broker that it is from.
     ready: Vec<(i32, ShareRecord)>,
     /// What was given out and is not done with, with its broker.
@@ -273,11 +273,13 @@ impl ShareConsumer {
     fn refresh_leaders_if_overdue(&mut self) -> Option<Instant> {
         let (now, next) = (Instant::now(), self.response_deadline());
         let membership = self.membership.as_ref()?;
-        for overdue in self.overdue_at.values_mut().filter(|it| **it <= now) {
+        // A response that waits for a slow application is not late.
+        self.overdue_at.retain(|_, (task, _)| !task.is_finished());
+        for (_, overdue) in self.overdue_at.values_mut().filter(|(_, at)| *at <= now) {
             *overdue = next;
             membership.look_again();
         }
-        self.overdue_at.values().min().copied()
+        self.overdue_at.values().map(|(_, at)| *at).min()
     }
 
     /// Waits for the requests that are under way.
@@ -378,8 +380,8 @@ impl ShareConsumer {
         if !verdicts.is_empty() {
             self.carrying.insert(broker);
         }
-        self.overdue_at.insert(broker, self.response_deadline());
-        self.under_way.spawn(session.run(errand, verdicts));
+        let task = self.under_way.spawn(session.run(errand, verdicts));
+        self.overdue_at.insert(broker, (task, self.response_deadline()));
         true
     }
 
@@ -389,7 +391,6 @@ impl ShareConsumer {
         let broker = session.broker();
         self.sessions.insert(broker, Some(session));
         self.carrying.remove(&broker);
-        self.overdue_at.remove(&broker);
         self.rotation.request_ended(broker, outcome.records.len());
         self.ready
             .extend(outcome.records.into_iter().map(|record| (broker, record)));
