@@ -56,6 +56,13 @@ fn place_of(partition: &TopicPartition) -> Place {
     (partition.topic.to_string(), partition.partition)
 }
 
+/// The partition and topic id of a message that a consumer has read; `None` for any other object.
+fn origin_of(message: &Bound<'_, PyAny>) -> Option<(TopicPartition, Uuid)> {
+    let message = message.extract::<PyRef<'_, Message>>().ok()?;
+    let partition = TopicPartition::new(message.topic.clone()?, message.partition?);
+    (!message.topic_id.is_zero()).then_some((partition, message.topic_id))
+}
+
 struct Ready {
     records: VecDeque<ConsumerRecord>,
     /// The next offset and the leader epoch behind what was given out since Python last asked.
@@ -253,19 +260,22 @@ impl Consumer {
         recreated.iter().map(place_of).collect()
     }
 
-    /// Whether `message` was read from a topic that has since been re-created. False for any other object.
+    /// Whether `message` was read from a topic that has since been re-created.
     fn is_of_deleted_topic(&self, message: &Bound<'_, PyAny>) -> bool {
-        let Ok(message) = message.extract::<PyRef<'_, Message>>() else {
-            return false;
-        };
-        let (Some(topic), Some(index)) = (&message.topic, message.partition) else {
-            return false;
-        };
-        let current = self
-            .ready
-            .lock()
-            .topic_id(&TopicPartition::new(topic.clone(), index));
-        !message.topic_id.is_zero() && !current.is_zero() && message.topic_id != current
+        origin_of(message).is_some_and(|(partition, topic_id)| {
+            let current = self.ready.lock().topic_id(&partition);
+            !current.is_zero() && current != topic_id
+        })
+    }
+
+    /// Until a partition is fetched, takes it to be of the topic of `message`. Another topic then counts as re-created.
+    fn assume_topic_of(&self, message: &Bound<'_, PyAny>) {
+        if let Some((partition, topic_id)) = origin_of(message) {
+            let mut ready = self.ready.lock();
+            if ready.topic_id(&partition).is_zero() {
+                ready.topic_ids.insert(partition, topic_id);
+            }
+        }
     }
 
     fn given(&self) -> Vec<(Place, (i64, i32))> {
@@ -376,18 +386,20 @@ impl Consumer {
         let (offsets, (ends, outcome)) = (offsets_of(offsets), watch::channel(None));
         let begun = self.with(py, |consumer| {
             // Another thread may have polled since Python collected them.
-            let is_recreated = self
+            if self
                 .ready
                 .lock()
                 .recreated
                 .iter()
-                .any(|it| offsets.contains_key(it));
-            if is_recreated || self.is_of_deleted_topic(message) {
+                .any(|it| offsets.contains_key(it))
+            {
                 let (what, error) = ("committing offsets".into(), ErrorCode::UnknownTopicId.into());
                 ends.send_replace(Some(Err(ClientError::Broker { what, error })));
                 return Ok(());
             }
-            let pending = consumer.commit_offsets_in_background(offsets)?;
+            let mut topic_ids = consumer.topic_ids(&offsets);
+            topic_ids.extend(origin_of(message));
+            let pending = consumer.commit_offsets_with_ids(offsets, topic_ids)?;
             tokio::spawn(async move { ends.send_replace(Some(pending.await)) });
             Ok(())
         })?;

@@ -102,14 +102,36 @@ class Package(unittest.TestCase):
         consumer.store_offsets(first)
         self.assertEqual(consumer.commit(asynchronous=False)[0].offset, 1)
 
-    def test_a_message_of_a_deleted_topic_is_neither_stored_nor_committed_for_its_successor(self):
+    def with_a_message_of_a_deleted_topic(self):
         topic, consumer = self.topic(records=3), self.consumer(enable_auto_commit=False, enable_auto_offset_store=False)
         consumer.assign([TopicPartition(topic, 0)])
         old = consumer.consume(3, PATIENCE)[2]
         AdminClient(CLUSTER).delete_topics([topic])[topic].result(PATIENCE)
-        self.topic(records=5)
-        while (first := consumer.poll(PATIENCE)).error():
+        return self.topic(records=5), consumer, old
+
+    def next_record(self, consumer):
+        while (message := consumer.poll(PATIENCE)).error():
             pass
+        return message
+
+    def test_a_message_of_a_deleted_topic_is_not_committed_after_a_new_assignment(self):
+        topic, consumer, old = self.with_a_message_of_a_deleted_topic()
+        consumer.unassign()
+        self.assertIsNone(consumer.poll(0))
+        consumer.assign([TopicPartition(topic, 0)])
+        self.assertFails(KafkaError.UNKNOWN_TOPIC_ID, lambda: consumer.commit(old, asynchronous=False))
+        consumer.store_offsets(old)
+        self.assertEqual(self.next_record(consumer).offset(), 0)
+        self.assertFails(KafkaError._NO_OFFSET, lambda: consumer.commit(asynchronous=False))
+
+    def test_an_interrupted_call_does_not_rewind_to_an_offset_of_a_deleted_topic(self):
+        _, consumer, old = self.with_a_message_of_a_deleted_topic()
+        consumer._take_back([old, self.next_record(consumer)])
+        self.assertEqual(self.next_record(consumer).offset(), 0)
+
+    def test_a_message_of_a_deleted_topic_is_neither_stored_nor_committed_for_its_successor(self):
+        topic, consumer, old = self.with_a_message_of_a_deleted_topic()
+        first = self.next_record(consumer)
         self.assertFails(KafkaError.UNKNOWN_TOPIC_ID, lambda: consumer.commit(old, asynchronous=False))
         consumer.store_offsets(first)
         consumer.store_offsets(old)

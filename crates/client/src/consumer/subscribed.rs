@@ -277,8 +277,18 @@ impl Consumer {
 
     /// Like [`Consumer::commit_in_background`], with the given offsets.
     pub fn commit_offsets_in_background(&mut self, offsets: Offsets) -> Result<PendingCommit, ClientError> {
-        let identity = self.identity().ok_or_else(without_group)?;
         let ids = self.topic_ids(&offsets);
+        self.commit_offsets_with_ids(offsets, ids)
+    }
+
+    /// Like [`Consumer::commit_offsets_in_background`], for offsets whose [topic ids](Consumer::topic_ids) the
+    /// caller has kept.
+    pub fn commit_offsets_with_ids(
+        &mut self,
+        offsets: Offsets,
+        ids: TopicIds,
+    ) -> Result<PendingCommit, ClientError> {
+        let identity = self.identity().ok_or_else(without_group)?;
         Ok(self.group.commits.begin(identity, offsets, ids))
     }
 

@@ -89,10 +89,13 @@ class Consumer(Client):
 
     def _take_back(self, messages: list[Message]) -> None:
         """Records that the caller never gets, as after Ctrl-C, must not be committed."""
-        firsts = {(it.topic(), it.partition()): it.offset() for it in reversed(messages) if not it.error()}
         with self._lock:
+            if self._opened is None:
+                return
+            records = [it for it in messages if not it.error() and not self._consumer.is_of_deleted_topic(it)]
+            firsts = {(it.topic(), it.partition()): it.offset() for it in reversed(records)}
             for at, offset in firsts.items():
-                if self._opened is not None and at in self._assigned:
+                if at in self._assigned:
                     self._note_given()
                     self._consumer.rewind(at, offset)
                     self._move(at, (offset, -1))
@@ -346,6 +349,7 @@ class Consumer(Client):
             own = {at: it for at, it in marks.items() if at in self._assigned}
             if self._consumer and marks and not own:
                 raise failure(KafkaError._STATE, "the partition is not assigned to this consumer")
+            self._consumer.assume_topic_of(message)
             if not self._consumer.is_of_deleted_topic(message):
                 self._stored.update(own)
 
