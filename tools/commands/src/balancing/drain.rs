@@ -1,5 +1,7 @@
 //! `gracchus broker drain`: it ends when the broker is empty, or with the reason for each replica that cannot leave.
 
+use std::time::{Duration, Instant};
+
 use anyhow::bail;
 use balancer::{Aim, Blocked, Bounds, forecast, plan};
 use clap::Args;
@@ -18,6 +20,8 @@ use crate::moves::throttles;
 
 /// After so many looks in a row at which nothing could move, waiting is left to the cluster.
 const STUCK_LOOKS: usize = 5;
+/// How often the brokers are asked for their throttles.
+const HINTS_INTERVAL: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Args)]
 pub struct DrainArgs {
@@ -101,6 +105,7 @@ async fn follow(
     let at_first = left(before, id);
     let mut watch = Watch::new(format, &format!("draining broker {id}"), "replicas", at_first);
     let (mut was_heard, mut stuck) = (false, 0);
+    let (mut hints, mut hints_due) = (Vec::new(), Instant::now());
     loop {
         let mut look = watch.look(client).await?;
         let left = left(&look, id);
@@ -129,10 +134,14 @@ async fn follow(
             drop(watch);
             return give_up(format, id, &blocked);
         }
+        if Instant::now() >= hints_due {
+            hints = throttle_hints(client, &look).await;
+            hints_due = Instant::now() + HINTS_INTERVAL;
+        }
         // What ends the watch is said at its end.
         let obstacles = match is_stuck {
             true => Vec::new(),
-            false => [blocked_lines(&blocked), throttle_hints(client, &look).await].concat(),
+            false => [blocked_lines(&blocked), hints.clone()].concat(),
         };
         watch.show(&look, left, obstacles);
     }
