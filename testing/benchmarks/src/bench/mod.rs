@@ -62,9 +62,9 @@ pub struct Options {
     /// The binary of an earlier build, for the brokers previous-durable and previous-pagecache.
     #[arg(long, value_name = "PATH")]
     previous: Option<PathBuf>,
-    /// What the page calls that build.
-    #[arg(long, default_value = "COMMIT", value_name = "NAME")]
-    previous_name: String,
+    /// What the page calls that build; by default its path.
+    #[arg(long, value_name = "NAME")]
+    previous_name: Option<String>,
     /// Which brokers, separated by commas.
     #[arg(long, value_delimiter = ',', value_name = "LIST")]
     brokers: Vec<Subject>,
@@ -161,7 +161,8 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
         }
         if let Some(page) = options.compare.as_ref().filter(|_| finished) {
             let results = results::with_machine(&bench, ledger.samples())?;
-            let previous = options.previous.as_ref().map(|_| &*options.previous_name);
+            let path = options.previous.as_deref().and_then(Path::to_str);
+            let previous = path.map(|path| options.previous_name.as_deref().unwrap_or(path));
             std::fs::write(page, compare::page(&results, previous))?;
         }
         return Ok(finished);
