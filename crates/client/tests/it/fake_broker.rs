@@ -267,9 +267,7 @@ fn answer(
             ..LeaveGroupResponse::default()
         }),
         ApiKey::ShareGroupHeartbeat => reply!(ShareGroupHeartbeatRequest, share_assignment),
-        ApiKey::ShareFetch => {
-            encode::<ShareFetchRequest>(header, version, &share_fetch(state, reader, version)?)
-        }
+        ApiKey::ShareFetch => share_fetch(state, header, reader)?,
         ApiKey::OffsetCommit => reply!(OffsetCommitRequest, offset_commit),
         ApiKey::OffsetFetch => reply!(OffsetFetchRequest, offset_fetch),
         ApiKey::ListGroups => reply!(ListGroupsRequest, |_, _, _| ListGroupsResponse::default()),
@@ -293,14 +291,16 @@ fn answer(
 }
 
 /// Never responds to a request that adds partition 0, and has no records of the others.
-fn share_fetch(state: &mut State, mut reader: Reader, version: i16) -> Option<ShareFetchResponse> {
+fn share_fetch(state: &mut State, header: &RequestHeader, mut reader: Reader) -> Option<Writer> {
+    let version = header.request_api_version;
     let request = ShareFetchRequest::decode(&mut reader, version).unwrap();
     let partitions = request.topics.iter().flat_map(|it| &it.partitions);
     let added: Vec<i32> = partitions.map(|it| it.partition_index).collect();
     for index in &added {
         *state.share_sessions.entry(*index).or_default() += 1;
     }
-    (!added.contains(&0)).then(ShareFetchResponse::default)
+    (!added.contains(&0))
+        .then(|| encode::<ShareFetchRequest>(header, version, &ShareFetchResponse::default()))
 }
 
 fn share_assignment(state: &mut State, _: ShareGroupHeartbeatRequest, _: i16) -> ShareGroupHeartbeatResponse {
