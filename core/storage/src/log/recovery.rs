@@ -504,15 +504,7 @@ impl Opening {
             self.log_end_offset =
                 self.recover_segment(&segment, known, next, recovery_point, &mut rebuild)?;
             if self.ends_here(&segment, next, recovery_point) {
-                let gone = self.segments.split_off(index + 1);
-                self.report.removed_segments = gone.len();
-                self.report.truncated_bytes += gone.iter().map(|segment| segment.size()).sum::<u64>();
-                if self.log_end_offset < self.committed || self.report.kept_aside > 0 {
-                    self.report.kept_aside += gone.len();
-                    gone.iter().rev().try_for_each(|segment| segment.set_aside())?;
-                } else {
-                    remove_segments(&gone)?;
-                }
+                self.drop_segments_after(index, recovery_point)?;
                 break;
             }
             if let Some(next) = next {
@@ -531,6 +523,22 @@ impl Opening {
         self.producers = rebuild.finish(self.log_end_offset);
         self.note_replay_fault();
         Ok(())
+    }
+
+    /// Removes the segments behind the end of the log, or sets them aside if they may hold committed records.
+    fn drop_segments_after(&mut self, index: usize, recovery_point: Offset) -> io::Result<()> {
+        // Without checkpoints, as after a restore, a gap that compaction left looks like one that a crash did.
+        let may_be_compacted = self.config.cleanup.compact
+            && self.report.truncated_bytes == 0
+            && self.committed.max(recovery_point) == Offset::ZERO;
+        let gone = self.segments.split_off(index + 1);
+        self.report.removed_segments = gone.len();
+        self.report.truncated_bytes += gone.iter().map(|segment| segment.size()).sum::<u64>();
+        if self.log_end_offset < self.committed || self.report.kept_aside > 0 || may_be_compacted {
+            self.report.kept_aside += gone.len();
+            return gone.iter().rev().try_for_each(|segment| segment.set_aside());
+        }
+        remove_segments(&gone)
     }
 
     /// What need not be read of a segment. A point that is of no use is removed: what it speaks of may be written anew.

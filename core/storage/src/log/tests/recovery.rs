@@ -173,6 +173,23 @@ fn a_lost_segment_ends_the_log_unless_compaction_may_have_left_the_gap() {
     }
 }
 
+// As after a partition directory that Kafka compacted is restored without its checkpoints.
+#[test]
+fn segments_behind_a_gap_of_a_compacted_log_without_checkpoints_are_set_aside() {
+    let (disk, mut config) = (SimDisk::new(1), small());
+    config.cleanup.compact = true;
+    left(&disk);
+    let names = segments(&disk);
+    disk.remove_file(&path(&names[1])).unwrap();
+    let content = |name: &str| disk.read(&path(name)).unwrap();
+    let later: Vec<_> = names[2..].iter().map(|it| content(it)).collect();
+    let (_, report) = reopen(&disk, config, Shutdown::Unclean, 0);
+    assert_eq!(report.kept_aside, later.len());
+    let listed = disk.list(std::path::Path::new("/data/t-0")).unwrap();
+    let saved = listed.iter().filter(|it| it.name.ends_with(".damaged"));
+    assert_eq!(saved.map(|it| content(&it.name)).collect::<Vec<_>>(), later);
+}
+
 #[test]
 fn rule_97_missing_indexes_are_built_anew_and_equal_the_old_ones() {
     let disk = SimDisk::new(1);
