@@ -351,8 +351,10 @@ impl LogReader {
     /// Reads how old the oldest segments are, up to the first that has records of `since` or later: retention goes by that,
     /// and reads nothing itself.
     pub fn learn_ages(&self, since: i64) -> Result<(), ReadError> {
+        let is_young = |date: Option<i64>| date.is_none_or(|date| date >= since);
         for segment in self.segments.iter().filter(|segment| segment.size() > 0) {
-            if segment.date()?.is_none_or(|date| date >= since) {
+            let is_uploaded = self.tiered_end().is_some_and(|end| segment.base_offset() < end);
+            if is_young(segment.date()?) && (!is_uploaded || is_young(segment.learn_modified()?)) {
                 break;
             }
         }

@@ -15,6 +15,7 @@ use super::replay::Replay;
 use super::{Log, LogReader, ReadError};
 use crate::epochs::EpochStart;
 use crate::producers::{Producers, decode_snapshot, encode_snapshot};
+use crate::segment::Segment;
 
 /// The tiered storage configuration of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -256,8 +257,9 @@ impl Log {
             _ if Plant::TierDeletesEarly.is_planted() => high_watermark,
             end => end.unwrap_or(Offset::ZERO).min(high_watermark),
         };
-        let limits = (tier.local_retention_ms, tier.local_retention_bytes);
-        self.count_beyond(limits, now_ms, covered)
+        let expired = |ms| self.count_expired(Segment::known_local_date, ms, now_ms, covered);
+        let beyond_size = self.count_beyond((None, tier.local_retention_bytes), now_ms, covered);
+        tier.local_retention_ms.map_or(0, expired).max(beyond_size)
     }
 
     /// Where `retention.ms` and `retention.bytes` would start the log if it had no remote part.

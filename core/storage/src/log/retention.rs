@@ -253,7 +253,7 @@ impl Log {
         now_ms: i64,
         upto: Offset,
     ) -> usize {
-        let expired = ms.map_or(0, |ms| self.count_expired(ms, now_ms, upto));
+        let expired = ms.map_or(0, |ms| self.count_expired(Segment::known_date, ms, now_ms, upto));
         expired.max(bytes.map_or(0, |bytes| self.count_beyond_size(bytes, upto)))
     }
 
@@ -276,10 +276,15 @@ impl Log {
             .count()
     }
 
-    fn count_expired(&self, retention_ms: i64, now_ms: i64, high_watermark: Offset) -> usize {
+    pub(super) fn count_expired(
+        &self,
+        date_of: fn(&Segment) -> Option<i64>,
+        retention_ms: i64,
+        now_ms: i64,
+        high_watermark: Offset,
+    ) -> usize {
         self.count_while(high_watermark, |segment| {
-            let date = segment.known_date();
-            date.is_some_and(|date| now_ms.saturating_sub(date) > retention_ms)
+            date_of(segment).is_some_and(|date| now_ms.saturating_sub(date) > retention_ms)
         })
     }
 

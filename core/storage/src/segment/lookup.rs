@@ -191,6 +191,11 @@ impl Segment {
         if let Some((timestamp, _)) = self.largest_timestamp().map_err(|error| self.unreadable(error))? {
             return Ok(Some(timestamp));
         }
+        self.learn_modified()
+    }
+
+    /// [`Segment::modified_ms`], remembered until the next append.
+    pub(crate) fn learn_modified(&self) -> Result<Option<i64>, ReadError> {
         // The size first: what is appended from here on voids the date.
         let size = self.size();
         let modified = self.modified_ms()?;
@@ -208,14 +213,22 @@ impl Segment {
 
     /// [`Segment::date`] as far as it is known without the disk.
     pub(crate) fn known_date(&self) -> Option<i64> {
+        let largest = self.read().largest?;
+        largest
+            .map(|(timestamp, _)| timestamp)
+            .or_else(|| self.known_modified())
+    }
+
+    /// The same for local retention, which a future timestamp must not hold back (KAFKA-20609).
+    pub(crate) fn known_local_date(&self) -> Option<i64> {
+        let date = self.known_date()?;
+        Some(self.known_modified().map_or(date, |modified| modified.min(date)))
+    }
+
+    fn known_modified(&self) -> Option<i64> {
         let state = self.read();
-        match state.largest? {
-            Some((timestamp, _)) => Some(timestamp),
-            None => state
-                .modified
-                .filter(|(_, size)| *size == state.size)
-                .map(|(ms, _)| ms),
-        }
+        let modified = state.modified.filter(|(_, size)| *size == state.size);
+        modified.map(|(ms, _)| ms)
     }
 
     /// Corrects what was learned from a damaged index.

@@ -126,3 +126,33 @@ fn records_without_a_time_are_as_old_as_their_file() {
     assert_eq!(deleted, 0, "what was learned before an append is void");
     assert_eq!(retain(&mut log, NOW + 3001), 2);
 }
+
+// KAFKA-20609.
+#[test]
+fn a_future_timestamp_holds_back_total_retention_but_not_local_retention() {
+    let tiered = TierConfig {
+        local_retention_ms: Some(1000),
+        ..TierConfig::default()
+    };
+    for (tier, start) in [(Some(tiered), 2), (None, 0)] {
+        let folder = tempfile::tempdir().unwrap();
+        let dir = folder.path().join("t-0");
+        let place = LogPlace {
+            disk: Arc::new(RealDisk),
+            dir: dir.clone(),
+            ..place(&SimDisk::new(1))
+        };
+        let config = LogConfig { tier, ..config() };
+        let mut log = Log::create(place, Uuid([7; 16]), config.into(), NOW).unwrap();
+        for time in [NOW + 600_000, NOW] {
+            append(&mut log, &timed(&[time], Compression::NONE));
+            log.roll_to(log.log_end_offset(), NOW).unwrap();
+        }
+        log.raise_tiered_end(Offset(2));
+        let file = std::fs::File::open(dir.join("00000000000000000000.log")).unwrap();
+        file.set_modified(UNIX_EPOCH + Duration::from_millis(NOW.unsigned_abs()))
+            .unwrap();
+        assert_eq!(retain(&mut log, NOW + 1000), 0);
+        assert_eq!(retain(&mut log, NOW + 1001), start);
+    }
+}
