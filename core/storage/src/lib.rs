@@ -16,7 +16,7 @@ mod shutdown;
 
 pub use checkpoint::{CheckpointError, OffsetMap, parse_offsets, render_offsets};
 pub use cleaner::{
-    AbortCheck, BatchCleaner, CleanError, CleanProgress, Cleaned, CleanerLimits, Cleaning, Dirt,
+    AbortCheck, BatchCleaner, CleanError, CleanProgress, Cleaned, CleanerLimits, Cleaning, Dirt, Tombstones,
 };
 pub use disk::{
     DirEntry, DirLock, Disk, DiskFile, Random, RealDisk, Shortage, SimDisk, SimFaults, SpaceWait,

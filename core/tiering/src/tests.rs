@@ -1,6 +1,7 @@
 //! A leader and its task on a simulated disk and a bucket in memory.
 
 mod damage;
+mod tombstones;
 mod traps;
 mod truncation;
 

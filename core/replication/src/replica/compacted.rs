@@ -1,13 +1,15 @@
 //! Detects a follower of a compacted log that may have missed deletions.
 //!
-//! The cleaner removes tombstones and transaction markers after `delete.retention.ms`, whatever the other replicas have. A
+//! The cleaner removes tombstones and transaction markers after `delete.retention.ms`, without waiting for offline replicas. A
 //! follower that has a record but not its tombstone would bring the key back, and one that lacks an abort marker would serve
-//! aborted records. Such a follower must replicate the log again from the start.
+//! aborted records. Such a follower must replicate the log again from the start, and meanwhile its leader removes none that it
+//! lacks.
 
 use bytes::Bytes;
 use model::{BrokerId, Offset};
 use wire::records::{Entry, batches, entries};
 
+use super::leading::Follower;
 use super::{Following, LeadersMarks, Replica};
 
 /// A pause shorter than this never ends a [`FullSync`]: with a tiny `delete.retention.ms` none would complete.
@@ -24,6 +26,15 @@ pub(super) struct FullSync {
 }
 
 impl<P, F: Clone> Replica<P, F> {
+    /// The lowest log end offset of this leader's followers that may be in a [`FullSync`], which looks for no missed deletions.
+    /// One that is fenced on the way may continue it.
+    pub(super) fn lowest_catching_up(&self) -> Option<Offset> {
+        let outside = self.as_leader()?.followers.iter().filter(|it| !it.member.in_sync);
+        let catching_up =
+            outside.filter(|it| it.member.is_active || it.told.is_some_and(|told| !told.was_in_sync));
+        catching_up.map(Follower::end).min()
+    }
+
     /// Whether the log has to be emptied instead of appending these records. Never so for a replica that can be elected
     /// cleanly: that has everything below the leader's high watermark.
     pub(super) fn may_have_missed_deletions(

@@ -198,6 +198,7 @@ impl Follower {
             end,
             log_start_offset: asked.log_start_offset,
             leaders_end,
+            was_in_sync: self.member.in_sync,
         });
         self.late_below = self.late_below.filter(|below| end < *below);
         self.is_joining &= self.is_eligible();

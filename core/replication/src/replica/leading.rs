@@ -82,6 +82,8 @@ pub(super) struct Told {
     pub(super) log_start_offset: Offset,
     /// The end of the leader's log when the follower fetched last.
     pub(super) leaders_end: Offset,
+    /// Whether the follower was in the ISR then.
+    pub(super) was_in_sync: bool,
 }
 
 #[derive(Clone, Debug)]

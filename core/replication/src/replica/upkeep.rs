@@ -32,17 +32,22 @@ impl<P, F: Clone> Replica<P, F> {
     /// the number of segments, whose files wait for [`Replica::take_deleted`]. Goes by the ages that
     /// [`storage::LogReader::learn_ages`] has read.
     pub fn delete_old_segments(&mut self, now_ms: i64, woken: &mut Vec<Woken<P, F>>) -> io::Result<usize> {
-        // A recovering leader takes no append that would retry it.
-        if self.finish_full_truncation()? {
-            self.recover();
-            self.advance(woken);
-        }
+        self.resume_truncation(woken)?;
         let start_before = self.log.earliest_offset();
         let deleted = self.log.delete_old_segments(now_ms, self.high_watermark)?;
         if self.log.earliest_offset() != start_before {
             self.watches.notify(|_| Some(0), woken);
         }
         Ok(deleted)
+    }
+
+    /// Finishes a full truncation that lacked space or descriptors. A recovering leader takes no append that would retry it.
+    pub fn resume_truncation(&mut self, woken: &mut Vec<Woken<P, F>>) -> io::Result<()> {
+        if self.finish_full_truncation()? {
+            self.recover();
+            self.advance(woken);
+        }
+        Ok(())
     }
 
     /// See [`storage::Log::skip_missing_start`].
@@ -57,7 +62,11 @@ impl<P, F: Clone> Replica<P, F> {
 
     /// What a cleaner needs of the log; see [`storage::Log::to_clean`].
     pub fn to_clean(&self) -> Option<LogToClean> {
-        self.log.to_clean(self.last_stable_offset())
+        let mut log = self.log.to_clean(self.last_stable_offset())?;
+        if let Some(offset) = self.lowest_catching_up() {
+            log.keep_deletions_from(offset);
+        }
+        Some(log)
     }
 
     /// See [`storage::Log::take_cleaned`].

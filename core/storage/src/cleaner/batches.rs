@@ -31,6 +31,7 @@ impl BatchCleaner {
                 latest: LatestOffsets::new(hasher, limits.map_bytes, limits.load_factor, records),
                 upto: Offset::ZERO,
                 now_ms,
+                deletions_kept_from: Offset(i64::MAX),
                 producers: KnownProducers::default(),
                 committed: BTreeMap::new(),
                 transactions: Transactions::default(),

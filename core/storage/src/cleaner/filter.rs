@@ -40,6 +40,8 @@ pub(super) struct Filter {
     /// The first offset that `latest` knows nothing of.
     pub(super) upto: Offset,
     pub(super) now_ms: i64,
+    /// No tombstone or marker from this offset on expires.
+    pub(super) deletions_kept_from: Offset,
     pub(super) producers: KnownProducers,
     /// The last offset of each known producer's newest batch that is known to be committed.
     pub(super) committed: BTreeMap<ProducerId, Offset>,
@@ -108,11 +110,16 @@ impl Filter {
             return false;
         };
         let is_latest = self.latest.get(key).is_none_or(|latest| record.offset >= latest);
-        let is_over = || {
-            let horizon = batch.header().delete_horizon_ms();
-            horizon.is_some_and(|horizon| horizon <= self.now_ms)
-        };
-        is_latest && (record.record.value.is_some() || !is_over())
+        is_latest && (record.record.value.is_some() || !self.has_expired(batch))
+    }
+
+    /// Whether the tombstones or the marker of a batch may go.
+    fn has_expired(&self, batch: &Batch) -> bool {
+        let header = batch.header();
+        header
+            .delete_horizon_ms()
+            .is_some_and(|horizon| horizon <= self.now_ms)
+            && header.last_offset() < self.deletions_kept_from
     }
 
     fn judge_marker(
@@ -132,7 +139,7 @@ impl Filter {
         }
         match header.delete_horizon_ms() {
             None => self.with_horizon(batch, config, self.horizon(config), header.record_count),
-            Some(horizon) if horizon > self.now_ms || self.is_last_of_producer(batch) => Ok(Fate::Stays),
+            Some(_) if !self.has_expired(batch) || self.is_last_of_producer(batch) => Ok(Fate::Stays),
             Some(_) => Ok(self.without_records(batch, position)),
         }
     }
@@ -159,15 +166,7 @@ impl Filter {
         config: &LogConfig,
         delete_horizon_ms: Option<i64>,
     ) -> Result<Bytes, RecordError> {
-        let codec = batch.header().attributes.codec()?;
-        let of_topic = config
-            .compression
-            .filter(|compression| compression.codec == codec);
-        let rewrite = Rewrite {
-            compression: of_topic.unwrap_or(Compression::of(codec)),
-            limit: config.decompression_limit,
-            delete_horizon_ms,
-        };
+        let rewrite = rewrite_of(batch, config, delete_horizon_ms)?;
         let is_control = batch.header().attributes.is_control();
         batch.retaining(&rewrite, |record| is_control || self.keeps(batch, record))
     }
@@ -196,4 +195,21 @@ impl Filter {
             None => header.attributes.is_control() && known.epoch == header.producer_epoch,
         }
     }
+}
+
+/// How a batch is written again: with its own codec, at the topic's level.
+pub(super) fn rewrite_of(
+    batch: &Batch,
+    config: &LogConfig,
+    delete_horizon_ms: Option<i64>,
+) -> Result<Rewrite, RecordError> {
+    let codec = batch.header().attributes.codec()?;
+    let of_topic = config
+        .compression
+        .filter(|compression| compression.codec == codec);
+    Ok(Rewrite {
+        compression: of_topic.unwrap_or(Compression::of(codec)),
+        limit: config.decompression_limit,
+        delete_horizon_ms,
+    })
 }

@@ -19,6 +19,7 @@ mod outputs;
 mod reading;
 #[cfg(test)]
 mod tests;
+mod tombstones;
 mod transactions;
 
 use std::collections::VecDeque;
@@ -40,6 +41,7 @@ use latest::LatestOffsets;
 pub(crate) use output::Output;
 use outputs::Outputs;
 use reading::{Go, Reading, Stored};
+pub use tombstones::Tombstones;
 use transactions::Transactions;
 
 /// The least that is read at once.
@@ -172,6 +174,7 @@ impl Cleaning {
                 latest: LatestOffsets::new(hasher, limits.map_bytes, limits.load_factor, records),
                 upto: dirt.first_offset,
                 now_ms,
+                deletions_kept_from: log.deletions_kept_from,
                 producers: log.producers.clone(),
                 transactions: Transactions::default(),
                 aborted: Vec::new(),

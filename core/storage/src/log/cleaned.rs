@@ -129,12 +129,19 @@ pub struct LogToClean {
     pub(crate) flushed_end: Offset,
     /// What producers did last.
     pub(crate) producers: KnownProducers,
+    /// No tombstone or marker from this offset on expires.
+    pub(crate) deletions_kept_from: Offset,
     pub(crate) pass: Pass,
     /// The newest snapshot of producers that is durable.
     snapshot: Option<Offset>,
 }
 
 impl LogToClean {
+    /// Keeps the tombstones and transaction markers from an offset on, also beyond `delete.retention.ms`.
+    pub fn keep_deletions_from(&mut self, offset: Offset) {
+        self.deletions_kept_from = self.deletions_kept_from.min(offset);
+    }
+
     /// All segments; the last one is appended to.
     pub(crate) fn segments(&self) -> &Arc<Vec<Arc<Segment>>> {
         &self.reader.segments
@@ -191,6 +198,7 @@ impl Log {
             stable_end,
             flushed_end: self.flushed_offset(),
             producers: self.producers.known(),
+            deletions_kept_from: Offset(i64::MAX),
             pass: Pass {
                 gate: Arc::clone(&self.gate.exchange),
                 changes: exchange.changes,

@@ -5,6 +5,7 @@
 //! files may have been truncated, commits nothing.
 
 mod compaction;
+mod lookahead;
 mod plan;
 mod upload;
 
@@ -25,6 +26,7 @@ use crate::manifest::{Manifest, Page, RemoteSegment, View, Writer};
 use crate::names::{Name, PartitionDir};
 use crate::store::{encode, encode_page, load_manifest, unreferenced};
 use compaction::Pass;
+use lookahead::Lookahead;
 
 /// The backoff after the first failure. It doubles up to the next constant.
 const BACKOFF_MIN_MS: i64 = 100;
@@ -77,7 +79,7 @@ pub enum Step {
     Adopt,
     /// The host syncs the log: the bucket must not get ahead of the disk.
     Sync,
-    /// Uploads a segment.
+    /// Uploads a segment, or reads a part of the log that has to be known first.
     Upload(Range<Offset>),
     /// Adds what was uploaded to the manifest.
     Commit,
@@ -142,6 +144,7 @@ pub struct Task {
     /// A segment that waits for [`Step::Commit`].
     staged: Option<RemoteSegment>,
     pass: Option<Box<Pass>>,
+    lookahead: Option<Lookahead>,
     /// When each kind of work may run next.
     retry_ms: i64,
     upload_ms: i64,
@@ -174,6 +177,7 @@ impl Task {
             access: Access::Unknown,
             staged: None,
             pass: None,
+            lookahead: None,
             retry_ms: 0,
             upload_ms: 0,
             poll_ms: 0,

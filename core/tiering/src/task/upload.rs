@@ -22,7 +22,7 @@ fn damaged(offset: Offset, cause: impl std::fmt::Display) -> TierError {
     TierError::Damaged { offset, cause }
 }
 
-fn unreadable(offset: Offset, error: ReadError) -> TierError {
+pub(super) fn unreadable(offset: Offset, error: ReadError) -> TierError {
     match error {
         ReadError::OutOfRange { .. } => error.into(),
         error => damaged(offset, error),
@@ -30,7 +30,7 @@ fn unreadable(offset: Offset, error: ReadError) -> TierError {
 }
 
 /// The next verified batches within `offsets`, whose start moves behind them. None where compaction or a mirror has left a gap.
-fn read(log: &LogReader, offsets: &mut Range<Offset>) -> Result<Vec<Entry>, TierError> {
+pub(super) fn read(log: &LogReader, offsets: &mut Range<Offset>) -> Result<Vec<Entry>, TierError> {
     let read = log.read(offsets.start, READ_BYTES, offsets.end, FirstBatch::Whole);
     let bytes = read.and_then(|it| it.records.to_bytes().map_err(ReadError::Disk));
     let (bytes, mut all) = (
@@ -105,6 +105,9 @@ impl Task {
         let (log, name, Range { start, end }) = (leader.log.reader(), self.new_name(offsets.start), offsets);
         check_no_gap_before(leader, self.view.manifest.end, start)?;
         check_no_gap_after(leader, start..end)?;
+        if !self.look_ahead(leader, start..end, now_ms)? {
+            return Ok(Done::Nothing);
+        }
         // Including those whose markers are in later segments.
         let aborted = log
             .aborted_transactions(start, end)
@@ -123,9 +126,11 @@ impl Task {
             }
             for entry in entries {
                 check_abort(&mut check, log, &entry)?;
+                let lookahead = self.lookahead.as_ref();
+                let applied = lookahead.map(|it| it.apply(&entry, &leader.config, now_ms));
                 writer
                     .add(
-                        entry.bytes(),
+                        applied.as_ref().unwrap_or(entry.bytes()),
                         Offset(entry.last_offset().0 + 1),
                         entry.max_timestamp(),
                     )

@@ -1,6 +1,8 @@
 //! Followers of a compacted log whose leader has compacted past their log end offset.
 
+use model::{ProducerEpoch, ProducerId};
 use storage::{CleanProgress, CleanerLimits, Cleaning, CleanupPolicy};
+use wire::records::{ControlRecordType, EndTransactionMarker, Producer};
 
 use super::stage::*;
 use super::*;
@@ -29,8 +31,12 @@ impl Stage {
         let mut builder = BatchBuilder::new();
         let value = value.map(str::as_bytes);
         builder.append(NOW, Some(key.as_bytes()), value, &[]).unwrap();
+        self.append_batch(leader, builder, Origin::Client);
+    }
+
+    fn append_batch(&mut self, leader: usize, builder: BatchBuilder, origin: Origin) {
         let (sent, replica) = (builder.build().unwrap(), &mut self.nodes[leader].replica);
-        let appended = replica.append(&sent, Origin::Client, Acks::All, NOW, &mut self.woken);
+        let appended = replica.append(&sent, origin, Acks::All, NOW, &mut self.woken);
         appended.unwrap();
         self.sync(leader);
     }
@@ -83,6 +89,7 @@ fn deleted_while_away() -> Stage {
     stage.elect(0, 1, &[0, 1]);
     stage.put(0, "deleted", Some("v"));
     stage.catch_up(1);
+    stage.fenced = &[1, 2];
     stage.elect(0, 2, &[0]);
     for (key, value) in [
         ("a", Some("1")),
@@ -226,6 +233,72 @@ fn a_new_replica_that_pauses_beyond_delete_retention_ms_is_restarted() {
     let mut stage = replicating_an_old_log();
     stage.now_ms += DELETE_RETENTION_MS + 1;
     assert_eq!(stage.fetch_one(2), Heard::Cut(0));
+}
+
+/// Follower 2 has begun to replicate from the start, and has the first batch. `write` appends the log, which the leader then
+/// compacts often enough to remove a tombstone or a marker.
+fn replicating_slowly(fenced: &'static [usize], write: impl FnOnce(&mut Stage)) -> Stage {
+    let mut stage = compacted();
+    stage.fenced = fenced;
+    stage.elect(0, 1, &[0]);
+    write(&mut stage);
+    for key in ["b", "c", "d"] {
+        stage.put(0, key, Some("v"));
+    }
+    for _ in 0..3 {
+        assert_eq!(stage.fetch_one(2), Heard::Records(1));
+        stage.compact(0);
+        stage.now_ms += DELETE_RETENTION_MS;
+    }
+    stage.catch_up(2);
+    stage
+}
+
+// Redpanda #16295.
+#[test]
+fn a_tombstone_stays_until_a_replica_that_is_catching_up_has_it() {
+    for fenced in [&[1][..], &[1, 2]] {
+        let mut stage = replicating_slowly(fenced, |stage| {
+            for key in ["deleted", "1", "2", "3"] {
+                stage.put(0, key, Some("v"));
+            }
+            stage.put(0, "deleted", None);
+        });
+        assert_eq!(
+            stage.keys(2),
+            ["deleted", "1", "2", "3", "deleted", "b", "c", "d"]
+        );
+        stage.compact(0);
+        assert_eq!(stage.keys(0), ["1", "2", "3", "b", "c", "d"]);
+    }
+}
+
+#[test]
+fn so_does_an_abort_marker() {
+    let (id, epoch) = (ProducerId(7), ProducerEpoch(0));
+    let stage = replicating_slowly(&[1], |stage| {
+        for (base_sequence, kind) in [(0, ControlRecordType::Abort), (1, ControlRecordType::Commit)] {
+            let producer = Producer {
+                id,
+                epoch,
+                base_sequence,
+            };
+            let mut records = BatchBuilder::new().with_producer(producer).transactional();
+            records.append(NOW, Some(b"k"), Some(b"v"), &[]).unwrap();
+            stage.append_batch(0, records, Origin::Client);
+            for key in 0..3 {
+                stage.put(0, &format!("{base_sequence}{key}"), Some("v"));
+            }
+            let marker = EndTransactionMarker {
+                kind,
+                coordinator_epoch: 0,
+            };
+            let marker = BatchBuilder::end_transaction(marker, id, epoch, NOW).unwrap();
+            stage.append_batch(0, marker, Origin::Coordinator);
+        }
+    });
+    let log = stage.nodes[2].replica.log().reader();
+    assert_eq!(log.aborted_transactions(Offset(0), Offset(1)).unwrap().len(), 1);
 }
 
 // Found by the simulator: the leader had removed the tombstones of the delayed records meanwhile.

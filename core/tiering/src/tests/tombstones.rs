@@ -1,0 +1,104 @@
+//! Tiering is enabled on a compacted topic whose replicas have not compacted equally far.
+
+use storage::{CleanProgress, Cleaning};
+
+use super::*;
+
+/// Offset 0 is the value of `k`, and offset 4 its tombstone.
+fn with_a_deleted_key(config: LogConfig) -> Leader {
+    let mut leader = Leader::new(config, 1);
+    for key in ["a", "b", "c", "k", "d", "e", "f", "g"] {
+        leader.append(BatchBuilder::new(), key, (key != "k").then_some("v"));
+    }
+    leader.now_ms += 10_000;
+    leader
+}
+
+impl Leader {
+    fn compact_locally(&mut self) {
+        self.sync();
+        let log = self.replica.to_clean().unwrap();
+        let dirt = log.look(None, self.now_ms).unwrap();
+        let mut cleaning = Cleaning::begin(log, dirt, LIMITS.cleaner, [1, 2], self.now_ms).unwrap();
+        while !matches!(cleaning.step().unwrap(), CleanProgress::Done(_)) {
+            self.replica.take_cleaned();
+        }
+        self.replica.take_cleaned();
+        self.now_ms += 10_000;
+    }
+
+    /// Returns the number of records in the first remote segment.
+    fn upload_one_segment(&mut self, bucket: &Flaky) -> i32 {
+        while !matches!(self.step(bucket).unwrap().unwrap(), Done::Uploaded { .. }) {}
+        let (bytes, _) = ready(read_segment(bucket, &dir(1), &bucket.manifest().segments()[0])).unwrap();
+        batches(&bytes).map(|it| it.unwrap().header().record_count).sum()
+    }
+}
+
+#[test]
+fn a_key_stays_deleted_if_the_next_leader_has_removed_its_tombstone() {
+    let bucket = Flaky::default();
+    with_a_deleted_key(compacted()).upload_one_segment(&bucket);
+
+    let mut next = with_a_deleted_key(LogConfig {
+        tier: None,
+        ..compacted()
+    });
+    next.compact_locally();
+    next.compact_locally();
+    assert_eq!(next.consume(&bucket), [1, 2, 3, 5, 6, 7, 8]);
+    next.replica.set_log_config(Arc::new(compacted()));
+    next.elect(1, |_| {});
+    next.settle(&bucket);
+    assert_eq!(next.starts(), (0, 9));
+    assert_eq!(next.consume(&bucket), [1, 2, 3, 5, 6, 7, 8]);
+}
+
+#[test]
+fn a_value_is_uploaded_unless_it_is_old_and_the_topic_compacted() {
+    let keeping = |delete_retention_ms, min_compaction_lag_ms| LogConfig {
+        delete_retention_ms,
+        min_compaction_lag_ms,
+        ..compacted()
+    };
+    let uncompacted = LogConfig {
+        delete_retention_ms: 1,
+        ..config()
+    };
+    for (config, records) in [
+        (keeping(1, 0), 1),
+        (keeping(60_000, 0), 2),
+        (keeping(1, 60_000), 2),
+        (uncompacted, 2),
+    ] {
+        let uploaded = with_a_deleted_key(config).upload_one_segment(&Flaky::default());
+        assert_eq!(uploaded, records);
+    }
+}
+
+#[test]
+fn only_a_committed_tombstone_keeps_a_value_out_of_the_bucket() {
+    for (end, records) in [
+        (Some(ControlRecordType::Commit), 1),
+        (Some(ControlRecordType::Abort), 2),
+        (None, 2),
+    ] {
+        let mut leader = Leader::new(compacted(), 1);
+        leader.append(BatchBuilder::new(), "a", Some("v"));
+        let producer = Producer {
+            id: ProducerId(7),
+            epoch: ProducerEpoch(0),
+            base_sequence: 0,
+        };
+        leader.append(
+            BatchBuilder::new().with_producer(producer).transactional(),
+            "k",
+            None,
+        );
+        if let Some(kind) = end {
+            leader.end_transaction(7, kind);
+        }
+        leader.now_ms += 10_000;
+        assert_eq!(leader.upload_one_segment(&Flaky::default()), records, "{end:?}");
+    }
+}
