@@ -12,6 +12,7 @@ use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
 use wire::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
+use wire::messages::delete_topics::DeleteTopicsRequest;
 use wire::messages::describe_producers::{DescribeProducersRequest, TopicRequest};
 use wire::messages::end_txn::EndTxnRequest;
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
@@ -126,8 +127,8 @@ impl Writer {
         assert_eq!(added.partition_error_code, 0);
     }
 
-    fn commit_offset(&mut self, version: i16) -> i16 {
-        let request = TxnOffsetCommitRequest {
+    fn offset_commit(&self) -> TxnOffsetCommitRequest {
+        TxnOffsetCommitRequest {
             transactional_id: self.id.into(),
             group_id: "g".into(),
             producer_id: self.producer_id,
@@ -142,7 +143,11 @@ impl Writer {
                 }],
             }],
             ..TxnOffsetCommitRequest::default()
-        };
+        }
+    }
+
+    fn commit_offset(&mut self, version: i16) -> i16 {
+        let request = self.offset_commit();
         again(|| {
             let answer = self.client.call(version, &request);
             let code = answer.topics[0].partitions[0].error_code;
@@ -568,6 +573,48 @@ fn records_and_offsets_that_no_coordinator_will_end_are_aborted_by_their_leader(
     assert_eq!(committed(&mut client), (0, -1));
     assert_eq!(open_in(&mut client, "t"), []);
     assert_eq!(read(&mut client, topic, true), Vec::<String>::new());
+}
+
+// KAFKA-20716. An unclean election that loses a marker leaves the same as an unverified write does.
+#[test]
+fn a_transaction_without_a_marker_is_not_committed_with_the_next_one() {
+    let (node, mut client, topic) = start_with(&[UNVERIFIED]);
+    let mut earlier = Writer::new(&node, topic, "w");
+    assert_eq!([earlier.send(11, "aborted"), earlier.commit_offset(3)], [0, 0]);
+    let mut next = Writer::new(&node, topic, "w");
+    assert_eq!((next.producer_id, next.epoch), (earlier.producer_id, 1));
+    assert_eq!(next.send(13, "committed"), 0);
+    next.topic_id = super::rights::try_create(&mut client, "other").topic_id;
+    assert_eq!((next.commit_offset(6), next.end(5, true)), (0, 0));
+    wait_until(|| open_in(&mut client, "t").is_empty() && committed(&mut client).0 == 0);
+    assert_eq!(read(&mut client, topic, true), ["committed"]);
+    assert_eq!(committed(&mut client), (0, -1));
+}
+
+#[test]
+fn no_offset_is_stored_for_a_topic_that_is_deleted_during_the_commit() {
+    let (node, mut client, topic) = start_with(&[("add.partitions.to.txn.retry.backoff.max.ms", "60000")]);
+    let mut other = broker_with(&node, "elsewhere", &[]);
+    let mut writer = Writer::new(&node, topic, "w");
+    writer.topic = "elsewhere";
+    writer.add_partition();
+    // The commit of the offset waits for this transaction, whose marker waits for the broker.
+    other.stop();
+    assert_eq!(writer.end(5, true), 0);
+    let request = writer.offset_commit();
+    let sent = writer.client.send(5, &request);
+    writer.client.assert_silent();
+    let delete = DeleteTopicsRequest {
+        topic_names: vec!["t".into(), "elsewhere".into()],
+        timeout_ms: 10_000,
+        ..DeleteTopicsRequest::default()
+    };
+    assert_eq!(client.call(5, &delete).responses[0].error_code, 0);
+    let response = writer.client.receive::<TxnOffsetCommitRequest>(5, sent);
+    assert_eq!(response.topics[0].partitions[0].error_code, 0);
+    assert_eq!(writer.end(5, true), 0);
+    wait_until(|| committed(&mut client).0 == 0);
+    assert_eq!(committed(&mut client), (0, -1));
 }
 
 /// The producers that have a transaction open in a topic, and their hosts.

@@ -19,9 +19,8 @@ use tokio::time::sleep;
 use wire::Str;
 use wire::messages::describe_transactions::{DescribeTransactionsRequest, DescribeTransactionsResponse};
 use wire::messages::list_transactions::{ListTransactionsRequest, ListTransactionsResponse};
-use wire::records::{ControlRecordType, EndTransactionMarker};
 
-use super::markers::{append, codes};
+use super::markers::{abort_of, append, codes};
 use super::transactions::MarkerChannel;
 
 /// So many checks for time-outs may pass before a transaction is suspected: its coordinator comes first.
@@ -158,12 +157,8 @@ fn owed_by(described: &DescribeTransactionsResponse) -> Option<Owed> {
 async fn abort(channel: &MarkerChannel, hanging: &[&Suspect]) {
     let begin = |(partition, seen): &&Suspect| {
         let _admitted = partition.admit_abort(seen).ok_or(ErrorCode::InvalidTxnState)?;
-        let end = EndTransactionMarker {
-            kind: ControlRecordType::Abort,
-            // Not a newer one: that would shut the producer's coordinator out.
-            coordinator_epoch: seen.open.coordinator_epoch.max(0),
-        };
-        append(&channel.groups, partition, seen.producer(), end)
+        let (producer, end) = abort_of(&seen.open);
+        append(&channel.groups, partition, producer, end)
     };
     let fates = hanging.iter().map(begin).collect();
     for ((partition, seen), code) in hanging.iter().zip(codes(fates, sleep(TIMEOUT)).await) {

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use broker_replicas::HostedPartition;
+use broker_replicas::{HostedPartition, Verification};
 use broker_runtime::clock::now_ms;
 use coordinator::{Answer, GroupError, ProducerIdentity, WriteError};
 use model::{CONSUMER_OFFSETS, ErrorCode};
 use replication::ProduceOutcome;
-use storage::Origin;
+use storage::{OpenTransaction, Origin};
 use tokio::sync::oneshot;
-use wire::records::{BatchBuilder, EndTransactionMarker};
+use wire::records::{BatchBuilder, ControlRecordType, EndTransactionMarker};
 
 use super::groups::{Groups, group_error_code};
 use super::kind::Waiter;
@@ -52,6 +52,47 @@ pub fn append(
         CONSUMER_OFFSETS => mark_offsets(groups, place.partition, producer, end),
         _ => mark(partition, producer, end),
     }
+}
+
+/// The marker that aborts a transaction in place of its coordinator. It fences neither that nor the producer.
+pub(super) fn abort_of(open: &OpenTransaction) -> (ProducerIdentity, EndTransactionMarker) {
+    let producer = ProducerIdentity {
+        id: open.producer_id,
+        epoch: open.producer_epoch,
+    };
+    let end = EndTransactionMarker {
+        kind: ControlRecordType::Abort,
+        coordinator_epoch: open.coordinator_epoch.max(0),
+    };
+    (producer, end)
+}
+
+/// Aborts a [superseded transaction](HostedPartition::superseded_transaction), which the next marker would otherwise decide
+/// too (KAFKA-20716). Call it while the next one's records are admitted. `groups` is needed for `__consumer_offsets`.
+pub fn abort_superseded(
+    groups: Option<&Groups>,
+    partition: &Arc<HostedPartition>,
+    producer: ProducerIdentity,
+    verification: Verification,
+) -> Result<(), ErrorCode> {
+    let Some(open) = partition.superseded_transaction(producer, verification) else {
+        return Ok(());
+    };
+    let (producer, end) = abort_of(&open);
+    // The records follow the marker in the log, so they are not committed without it.
+    drop(match groups {
+        Some(groups) => append(groups, partition, producer, end)?,
+        None => mark(partition, producer, end)?,
+    });
+    tracing::warn!(
+        "{}: aborted a transaction without a marker, because its producer began another: producer id {}, \
+         epoch {}, first offset {}",
+        partition.topic_partition(),
+        producer.id.0,
+        producer.epoch.0,
+        open.first_offset.0,
+    );
+    Ok(())
 }
 
 fn mark(partition: &Arc<HostedPartition>, producer: ProducerIdentity, end: EndTransactionMarker) -> Fate {

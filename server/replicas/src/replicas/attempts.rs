@@ -24,6 +24,9 @@ pub struct Asking {
     pub(super) origins: Origins,
 }
 
+/// While it is held, no other records or markers of transactions are appended to its partition.
+pub type Admitted<'p> = MutexGuard<'p, Asking>;
+
 /// One question, which no other is mistaken for. It is forgotten with its request.
 pub struct Attempt {
     partition: Arc<HostedPartition>,
@@ -86,7 +89,7 @@ impl HostedPartition {
         &self,
         producer: ProducerIdentity,
         verification: Verification,
-    ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
+    ) -> Result<Admitted<'_>, ErrorCode> {
         let asking = self.attempts.0.lock();
         let admitted =
             self.with(|replica, _| verification::admit(&asking.admissions, replica, producer, verification));
@@ -100,17 +103,17 @@ impl HostedPartition {
         &self,
         producer: ProducerIdentity,
         version: TransactionVersion,
-    ) -> Result<MutexGuard<'_, Asking>, ErrorCode> {
+    ) -> Result<Admitted<'_>, ErrorCode> {
         self.admit_marker_under(self.attempts.0.lock(), producer, version)
     }
 
     /// The same for who has the lock.
     pub(super) fn admit_marker_under<'a>(
         &self,
-        mut asking: MutexGuard<'a, Asking>,
+        mut asking: Admitted<'a>,
         producer: ProducerIdentity,
         version: TransactionVersion,
-    ) -> Result<MutexGuard<'a, Asking>, ErrorCode> {
+    ) -> Result<Admitted<'a>, ErrorCode> {
         let is_open = || self.is_in_transaction(producer);
         asking.admissions.admit_marker(producer, version, is_open)?;
         asking.origins.remove(&producer.id);

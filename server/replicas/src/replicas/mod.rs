@@ -69,7 +69,7 @@ use replication::{
 use storage::{OpenError, Shutdown};
 use tokio::sync::watch;
 
-pub use attempts::{Attempt, Verification};
+pub use attempts::{Admitted, Attempt, Verification};
 pub use contents::DirContent;
 pub use facts::DirFacts;
 pub use fetch::{

@@ -13,7 +13,7 @@ use model::{BrokerId, LeaderEpoch, Offset, ProducerId};
 use parking_lot::MutexGuard;
 use storage::OpenTransaction;
 
-use super::attempts::Asking;
+use super::attempts::{Asking, Verification};
 use super::partition::HostedPartition;
 
 pub(super) type Origins = BTreeMap<ProducerId, TransactionOrigin>;
@@ -66,6 +66,20 @@ impl Sighting {
 impl HostedPartition {
     fn open_transaction(&self, producer_id: ProducerId) -> Option<OpenTransaction> {
         self.with(|replica, _| replica.log().open_transaction(producer_id))?
+    }
+
+    /// The open transaction of an earlier epoch of a producer whose records were admitted. A coordinator confirms a transaction
+    /// only after the markers of the previous one, so an unclean election has lost its marker, or it was never verified.
+    pub fn superseded_transaction(
+        &self,
+        producer: ProducerIdentity,
+        verification: Verification,
+    ) -> Option<OpenTransaction> {
+        let Verification::Confirmed(_) = verification else {
+            return None;
+        };
+        self.open_transaction(producer.id)
+            .filter(|open| open.producer_epoch < producer.epoch)
     }
 
     /// Records of a transaction that were admitted are appended, and came from this address.

@@ -18,7 +18,10 @@ mod sequences;
 use std::sync::Arc;
 
 use broker_config::TopicConfig;
-use broker_replicas::{Hosted, HostedPartition, HostedTopic, ProduceToken, Sequence, Topics, Waits};
+use broker_coordinators::markers::abort_superseded;
+use broker_replicas::{
+    Admitted, Hosted, HostedPartition, HostedTopic, ProduceToken, Sequence, Topics, Verification, Waits,
+};
 use bytes::Bytes;
 use coordinator::ProducerIdentity;
 use model::acl::{Operation, ResourceType};
@@ -39,7 +42,7 @@ use crate::dispatch::{
 use crate::handlers::Refusal;
 use answer::{appended, failed, has_error, refuse_all, with_ends, with_leaders};
 use copies::{IS_A_COPY, NO_COPY};
-use enlisting::{Answers, JOINING_VERSION, Questions, may_transact, transaction_of};
+use enlisting::{Answers, JOINING_VERSION, Questions, UNVERIFIED, may_transact, transaction_of};
 use schemas::Checks;
 use sequences::{note_held, note_not_hosted, note_refused, refuse};
 
@@ -326,8 +329,7 @@ impl Append {
                     return answer;
                 }
                 // Held while they are appended: no marker comes between.
-                let admit = |producer| partition.admit(producer, self.enlisted.of(slot, partition)?);
-                let admitted = match transaction.map(admit) {
+                let admitted = match transaction.map(|producer| self.admit(partition, producer, slot)) {
                     Some(Err(code)) => {
                         note_refused(partition, sequence);
                         return failed(data.index, code);
@@ -356,6 +358,27 @@ impl Append {
             }
             Err(refusal) => answer::refused(data.index, refusal),
         }
+    }
+
+    fn admit<'p>(
+        &self,
+        partition: &'p Arc<HostedPartition>,
+        producer: ProducerIdentity,
+        slot: usize,
+    ) -> Result<Admitted<'p>, ErrorCode> {
+        let verification = self.enlisted.of(slot, partition)?;
+        let admitted = partition.admit(producer, verification).map_err(|code| {
+            // The transaction was open when the request arrived, so on an earlier replica of that name.
+            let is_replaced = matches!(verification, Verification::Unasked)
+                && self.transactional_id.is_some()
+                && partition.producer_epoch(producer.id).is_none();
+            match code {
+                ErrorCode::InvalidTxnState if is_replaced => UNVERIFIED,
+                code => code,
+            }
+        })?;
+        abort_superseded(None, partition, producer, verification)?;
+        Ok(admitted)
     }
 
     fn count_for_client(&self, topic: Result<Found<'_>, ErrorCode>, bytes: usize) {

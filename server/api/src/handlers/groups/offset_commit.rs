@@ -19,8 +19,8 @@ use wire::messages::offset_commit::{
     OffsetCommitResponse as Response, OffsetCommitResponsePartition, OffsetCommitResponseTopic,
 };
 
-use super::{MISMATCH, ask, code, own, own_some};
-use crate::dispatch::{Access, ApiSpec, Handler, Node, Place, Reply, RequestContext, Rights};
+use super::{MISMATCH, code, own, own_some, submit};
+use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext, Rights};
 
 /// The handler.
 pub struct OffsetCommit;
@@ -40,7 +40,7 @@ impl Handler for OffsetCommit {
             .on_group(Operation::Read, &request.group_id)
             .map(|()| &rights);
         let mut offsets = Offered::default();
-        let judged: Vec<_> = request
+        let mut judged: Vec<_> = request
             .topics
             .iter()
             .map(|topic| judge_topic(&image, admitted, version >= 10, topic, &mut offsets))
@@ -48,7 +48,7 @@ impl Handler for OffsetCommit {
         if offsets.is_empty() {
             return Reply::Now(respond(judged, |_| ErrorCode::None));
         }
-        let commit = CommitOffsets {
+        let mut commit = CommitOffsets {
             group: own(&request.group_id),
             generation: request.generation_id_or_member_epoch,
             member: own(&request.member_id),
@@ -58,24 +58,28 @@ impl Handler for OffsetCommit {
             retention_ms: Some(request.retention_time_ms).filter(|retention| *retention != -1),
             offsets: offsets.into(),
         };
-        ask(
-            node,
-            &request.group_id,
-            move |shard, now, waiter| shard.commit(now, commit, waiter),
-            move |answer| match answer {
-                Ok(Answer::Commit(Ok(results))) => respond(judged, |place| code_at(&results, place)),
-                Ok(Answer::Commit(Err(GroupError::GroupNotFound))) if version < 9 => {
+        let decided = submit(node, &request.group_id, |shard, now, waiter| {
+            drop_deleted(&node.metadata.image(), &mut commit, &mut judged);
+            shard.commit(now, commit, waiter)
+        });
+        let receiver = match decided {
+            Ok(receiver) => receiver,
+            Err(error) => return Reply::Now(respond(judged, |_| error)),
+        };
+        Reply::after(receiver, Keeps::Request, move |answer| {
+            Reply::Now(match answer {
+                Answer::Commit(Ok(results)) => respond(judged, |place| code_at(&results, place)),
+                Answer::Commit(Err(GroupError::GroupNotFound)) if version < 9 => {
                     respond(judged, |_| ErrorCode::IllegalGeneration)
                 }
-                Ok(Answer::Commit(Err(error))) => respond(judged, |_| code(error)),
-                Ok(_) => respond(judged, |_| MISMATCH),
-                Err(error) => respond(judged, |_| error),
-            },
-        )
+                Answer::Commit(Err(error)) => respond(judged, |_| code(error)),
+                _ => respond(judged, |_| MISMATCH),
+            })
+        })
     }
 }
 
-/// A topic of the answer whose partitions are judged: refused, or the number of an offset given to the group.
+/// A topic of the answer whose partitions are judged: each has its error code already, or the number of an offset given to the group.
 pub(in crate::handlers) type Judged = (OffsetCommitResponseTopic, Vec<(i32, Result<usize, ErrorCode>)>);
 
 /// The offsets of a request, one a partition.
@@ -154,6 +158,24 @@ pub(in crate::handlers) fn judge_topic(
         partitions: Vec::new(),
     };
     (answer, partitions)
+}
+
+/// Leaves out the offsets of topics that were deleted since they were judged, as if the deletion had removed them. Call it
+/// under the shard's lock: the shard is told of a deletion after the image has it, and only once.
+pub(in crate::handlers) fn drop_deleted(image: &Image, commit: &mut CommitOffsets, judged: &mut [Judged]) {
+    let exists = |offset: &OffsetToCommit| image.topics.by_id(offset.topic_id).is_some();
+    let offsets = commit.offsets.iter().enumerate();
+    let dropped = Vec::from_iter(offsets.filter(|(_, it)| !exists(it)).map(|(number, _)| number));
+    if dropped.is_empty() {
+        return;
+    }
+    commit.offsets.retain(exists);
+    for (_, judgement) in judged.iter_mut().flat_map(|(_, partitions)| partitions) {
+        *judgement = judgement.and_then(|number| match dropped.binary_search(&number) {
+            Ok(_) => Err(ErrorCode::None),
+            Err(dropped_before) => Ok(number - dropped_before),
+        });
+    }
 }
 
 /// What became of the offset of that number.

@@ -6,6 +6,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use broker_coordinators::markers::abort_superseded;
 use broker_replicas::Verification;
 use coordinator::{Answer, CommitOffsets, GroupError};
 use model::ErrorCode;
@@ -18,7 +19,7 @@ use wire::messages::txn_offset_commit::{
 
 use super::{Enlisted, enlist, identity, may_commit, offsets_partition};
 use crate::dispatch::{Access, ApiSpec, Handler, Keeps, Node, Place, Reply, RequestContext};
-use crate::handlers::groups::offset_commit::{Judged, Offered, code_at, judge_topic};
+use crate::handlers::groups::offset_commit::{Judged, Offered, code_at, drop_deleted, judge_topic};
 use crate::handlers::groups::{code, own, own_some, submit};
 
 /// The handler.
@@ -36,7 +37,7 @@ impl Handler for TxnOffsetCommit {
     fn handle(node: &Arc<Node>, context: &RequestContext, request: Request) -> Reply<Response> {
         let version = context.api_version;
         let mut offsets = Offered::default();
-        let judged: Vec<Judged> = {
+        let mut judged: Vec<Judged> = {
             let (image, rights) = (node.metadata.image(), node.rights(context));
             let admitted =
                 may_commit(&rights, &request.transactional_id, &request.group_id).map(|()| &rights);
@@ -59,7 +60,8 @@ impl Handler for TxnOffsetCommit {
         };
         let (node, client) = (node.clone(), context.connection.peer.ip());
         let answer = async move {
-            Reply::Now(match carry_out(&node, version, client, &request, commit).await {
+            let committed = carry_out(&node, version, client, &request, commit, &mut judged).await;
+            Reply::Now(match committed {
                 Ok(results) => respond(judged, |place| code_at(&results, place)),
                 Err(error) => respond(judged, |_| error),
             })
@@ -75,7 +77,8 @@ async fn carry_out(
     version: i16,
     client: IpAddr,
     request: &Request,
-    commit: CommitOffsets,
+    mut commit: CommitOffsets,
+    judged: &mut [Judged],
 ) -> Result<Committed, ErrorCode> {
     let producer = identity(request.producer_id, request.producer_epoch);
     let partition = offsets_partition(node, &request.group_id).ok_or(ErrorCode::NotCoordinator)?;
@@ -113,18 +116,20 @@ async fn carry_out(
         None if is_verified => Verification::Unasked,
         None => Verification::Waived,
     };
-    let decided = match hosted.admit(producer, verification) {
-        // Held until the offsets are appended: no marker comes between (rule 27).
-        Ok(mut admitted) => {
-            let decided = submit(node, &request.group_id, |shard, now, waiter| {
-                shard.commit_in_transaction(now, commit, producer, waiter)
-            });
-            hosted.written_by(&mut admitted, producer.id, client);
-            decided
-        }
-        Err(ErrorCode::NotLeaderOrFollower) => return Err(ErrorCode::NotCoordinator),
-        Err(code) => return Err(code),
-    };
+    // Held until the offsets are appended: no marker comes between (rule 27).
+    let decided = hosted.admit(producer, verification).and_then(|mut admitted| {
+        abort_superseded(Some(node.groups()), &hosted, producer, verification)?;
+        let decided = submit(node, &request.group_id, |shard, now, waiter| {
+            drop_deleted(&node.metadata.image(), &mut commit, judged);
+            shard.commit_in_transaction(now, commit, producer, waiter)
+        });
+        hosted.written_by(&mut admitted, producer.id, client);
+        decided
+    });
+    let decided = decided.map_err(|code| match code {
+        ErrorCode::NotLeaderOrFollower => ErrorCode::NotCoordinator,
+        code => code,
+    });
     match decided?.await {
         Ok(Answer::Commit(Ok(results))) => Ok(results),
         Ok(Answer::Commit(Err(GroupError::GroupNotFound | GroupError::StaleMemberEpoch))) if version < 6 => {

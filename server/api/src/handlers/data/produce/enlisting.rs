@@ -23,7 +23,7 @@ pub(super) const JOINING_VERSION: i16 = 12;
 const ABORTABLE_VERSION: i16 = 11;
 
 /// For a replica that appeared late, or replaced the one that was verified. The transaction is intact, so the producer retries.
-const UNVERIFIED: ErrorCode = ErrorCode::NotLeaderOrFollower;
+pub(super) const UNVERIFIED: ErrorCode = ErrorCode::NotLeaderOrFollower;
 
 /// What a request's coordinator has said.
 pub(super) enum Answers {
@@ -62,8 +62,8 @@ pub(super) struct Questions {
     producer: ProducerIdentity,
     partitions: Vec<TransactionPartition>,
     places: Vec<(usize, Attempt)>,
-    /// The places that could not be written to. By the time of the append, they may be.
-    absent: Vec<usize>,
+    /// The places that are refused without a question, even if they can be written to by the time of the append.
+    refused: Vec<(usize, ErrorCode)>,
 }
 
 /// Whose transaction a batch belongs to, if any.
@@ -116,12 +116,12 @@ impl Questions {
                     producer,
                     partitions: Vec::new(),
                     places: Vec::new(),
-                    absent: Vec::new(),
+                    refused: Vec::new(),
                 });
                 let Some(Hosted::Online(partition)) =
                     found.and_then(|found| found.partitions.get(&data.index))
                 else {
-                    asked.absent.push(here);
+                    asked.refused.push((here, UNVERIFIED));
                     continue;
                 };
                 // A request has one producer; what another one sent along is refused for want of an answer.
@@ -131,10 +131,12 @@ impl Questions {
                     let name = found.map(|found| found.name.clone()).unwrap_or_default();
                     asked.partitions.push((name, data.index));
                     asked.places.push((here, attempt));
+                } else if producer != asked.producer && partition.producer_epoch(producer.id).is_none() {
+                    asked.refused.push((here, ErrorCode::InvalidTxnState));
                 }
             }
         }
-        asked.filter(|asked| !asked.places.is_empty() || !asked.absent.is_empty())
+        asked.filter(|asked| !asked.places.is_empty() || !asked.refused.is_empty())
     }
 
     pub(super) async fn ask(self, node: &Arc<Node>) -> Answers {
@@ -171,8 +173,8 @@ impl Questions {
                 };
                 (place, answer)
             });
-        let absent = self.absent.into_iter().map(|place| (place, Err(UNVERIFIED)));
-        Answers::Given(answers.chain(absent).collect())
+        let refused = self.refused.into_iter().map(|(place, code)| (place, Err(code)));
+        Answers::Given(answers.chain(refused).collect())
     }
 }
 

@@ -12,15 +12,26 @@ fn write(
     base_sequence: i32,
     meanwhile: impl FnOnce(&mut Fixture),
 ) -> Vec<ErrorCode> {
-    let producer = Producer {
-        id: ProducerId(9),
-        epoch: ProducerEpoch(0),
-        base_sequence,
-    };
-    let records = build(BatchBuilder::new().with_producer(producer).transactional(), 1);
-    let data = topics
-        .iter()
-        .flat_map(|topic| request(topic, 0, Some(records.clone()), -1).topic_data);
+    let topics = Vec::from_iter(topics.iter().map(|topic| (*topic, 9)));
+    write_as(fixture, &topics, base_sequence, meanwhile)
+}
+
+/// The same with a producer id for each topic.
+fn write_as(
+    fixture: &mut Fixture,
+    topics: &[(&str, i64)],
+    base_sequence: i32,
+    meanwhile: impl FnOnce(&mut Fixture),
+) -> Vec<ErrorCode> {
+    let data = topics.iter().flat_map(|(topic, id)| {
+        let producer = Producer {
+            id: ProducerId(*id),
+            epoch: ProducerEpoch(0),
+            base_sequence,
+        };
+        let records = build(BatchBuilder::new().with_producer(producer).transactional(), 1);
+        request(topic, 0, Some(records), -1).topic_data
+    });
     let request = ProduceRequest {
         transactional_id: Some("id".into()),
         topic_data: data.collect(),
@@ -70,4 +81,25 @@ fn a_verification_does_not_count_for_a_recreated_partition() {
         create_new(fixture);
     };
     assert_eq!(write(fixture, &["new"], 0, recreate), [RETRY]);
+}
+
+#[test]
+fn a_transaction_that_was_open_on_a_recreated_partition_is_verified_again() {
+    let fixture = &mut Fixture::new();
+    let id = fixture.topic("new", 1, &[]);
+    assert_eq!(write(fixture, &["new"], 0, |_| ()), [ErrorCode::None]);
+    let recreate = |fixture: &mut Fixture| {
+        fixture.delete_topic(id);
+        create_new(fixture);
+    };
+    assert_eq!(write(fixture, &["new"], 1, recreate), [RETRY]);
+    assert_eq!(write(fixture, &["new"], 1, |_| ()), [ErrorCode::None]);
+}
+
+#[test]
+fn a_second_producer_in_a_request_is_refused_for_good() {
+    let fixture = &mut orders(&[]);
+    create_new(fixture);
+    let codes = write_as(fixture, &[("orders", 9), ("new", 10)], 0, |_| ());
+    assert_eq!(codes, [ErrorCode::None, ErrorCode::InvalidTxnState]);
 }
