@@ -15,7 +15,7 @@ pub use answer_budget::{AnswerBudget, AnswerFull};
 pub use api::{Access, Awaited, Handler, Reply};
 pub use node::BrokerParts;
 pub use node::{Node, NodeParts, Reporter};
-pub(crate) use not_controller::payload;
+pub(crate) use not_controller::{ControllerCall, payload};
 pub use registry::{Api, ApiTable, api};
 pub(crate) use serve::{answer_to, read_body};
 

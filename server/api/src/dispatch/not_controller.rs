@@ -2,7 +2,7 @@
 //! Kafka: `RequestChannel.Request.shouldReturnNotController`.
 
 use bytes::{Bytes, BytesMut};
-use model::ErrorCode;
+use model::{ErrorCode, LeaderEpoch};
 use wire::header::ResponseHeader;
 use wire::{ApiKey, Message, Reader, Request, Segment, Value};
 
@@ -11,18 +11,34 @@ use super::{ApiTable, Handler, Node};
 /// What a frame has before its header.
 const LENGTH_BYTES: usize = 4;
 
+/// A request that this node runs as the active controller.
+#[derive(Clone, Copy)]
+pub(crate) struct ControllerCall {
+    key: ApiKey,
+    version: i16,
+    /// The epoch in which the node was active when the request began.
+    epoch: Option<LeaderEpoch>,
+}
+
+impl ControllerCall {
+    pub(crate) fn begin(node: &Node, key: ApiKey, version: i16) -> ControllerCall {
+        let epoch = node.controller.active_epoch();
+        ControllerCall { key, version, epoch }
+    }
+
+    /// The node may have been elected again by now.
+    fn has_resigned(&self, active_epoch: Option<LeaderEpoch>) -> bool {
+        active_epoch.is_none() || active_epoch != self.epoch
+    }
+}
+
 impl ApiTable {
-    /// Whether a response of this node has the error `NOT_CONTROLLER`. It is decoded only if the node is not active.
-    pub(crate) fn is_not_controller(
-        &self,
-        node: &Node,
-        (key, version): (ApiKey, i16),
-        frame: &[Segment],
-    ) -> bool {
-        !node.controller.is_active()
+    /// Whether a response of this node has the error `NOT_CONTROLLER`. It is decoded only if the node has resigned.
+    pub(crate) fn is_not_controller(&self, node: &Node, call: ControllerCall, frame: &[Segment]) -> bool {
+        call.has_resigned(node.controller.active_epoch())
             && self
-                .get(key)
-                .is_some_and(|api| (api.has_not_controller)(version, payload(frame)))
+                .get(call.key)
+                .is_some_and(|api| (api.has_not_controller)(call.version, payload(frame)))
     }
 }
 
@@ -60,5 +76,21 @@ fn has_error(value: &Value, error: ErrorCode) -> bool {
             _ => has_error(&member.value, error),
         }),
         _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_controller_that_was_elected_again_during_a_request_has_resigned() {
+        let call = ControllerCall {
+            key: ApiKey::CreateTopics,
+            version: 7,
+            epoch: Some(LeaderEpoch(3)),
+        };
+        let resigned = [Some(3), Some(4), None].map(|it| call.has_resigned(it.map(LeaderEpoch)));
+        assert_eq!(resigned, [false, true, true]);
     }
 }

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use wire::header::ResponseHeader;
 use wire::{ApiKey, Message as _, Reader, Segment};
 
-use crate::dispatch::{ApiTable, Node};
+use crate::dispatch::{ApiTable, ControllerCall, Node};
 use crate::handlers::topics::quota::is_paused_instead;
 
 struct Forwarding(Pin<Box<dyn Future<Output = Outcome> + Send>>);
@@ -66,16 +66,16 @@ impl ControllerRequest {
     }
 
     fn run_as_controller(self, request: Request) -> Outcome {
-        let api = (request.api(), request.version());
+        let call = ControllerCall::begin(&self.node, request.api(), request.version());
         let outcome = self.apis.run_here(&self.node, request, &self.connection);
-        self.reroute_if_resigned(api, outcome)
+        self.reroute_if_resigned(call, outcome)
     }
 
     /// Kafka's brokers never pass `NOT_CONTROLLER` on, and librdkafka does not retry it.
-    fn reroute_if_resigned(self, api: (ApiKey, i16), outcome: Outcome) -> Outcome {
+    fn reroute_if_resigned(self, call: ControllerCall, outcome: Outcome) -> Outcome {
         match outcome {
             // The handler may need a request handler thread.
-            Outcome::Answer(frame) if self.apis.is_not_controller(&self.node, api, &frame) => {
+            Outcome::Answer(frame) if self.apis.is_not_controller(&self.node, call, &frame) => {
                 Outcome::Blocking(Box::new(move || {
                     match self
                         .apis
@@ -88,10 +88,10 @@ impl ControllerRequest {
             }
             Outcome::Pending(mut pending) => later(async move {
                 let outcome = poll_fn(|context| pending.poll(context)).await;
-                self.reroute_if_resigned(api, outcome)
+                self.reroute_if_resigned(call, outcome)
             }),
             Outcome::Blocking(work) => {
-                Outcome::Blocking(Box::new(move || self.reroute_if_resigned(api, work())))
+                Outcome::Blocking(Box::new(move || self.reroute_if_resigned(call, work())))
             }
             Outcome::Answer(_) | Outcome::Nothing | Outcome::Close(_) => outcome,
         }

@@ -122,6 +122,12 @@ impl Controller {
         self.standing.borrow().is_active
     }
 
+    /// The quorum's epoch, if this node decides in it.
+    pub fn active_epoch(&self) -> Option<model::LeaderEpoch> {
+        let standing = self.standing.borrow();
+        standing.is_active.then_some(standing.epoch)
+    }
+
     /// The level of `kraft.version`, which the image does not hold: it is the quorum's own.
     pub fn kraft_version(&self) -> i16 {
         self.standing.borrow().kraft_version
@@ -507,8 +513,9 @@ impl Running {
                     event = "controller_resigned",
                     "this node is no longer the active controller"
                 );
-                self.refuse_held(ControllerError::NotController);
+                // First, so that a refused request is recognized as one to forward.
                 self.tell_standing();
+                self.refuse_held(ControllerError::NotController);
             }
             Happening::Unclean(partitions) => {
                 Metrics::add(&self.metrics.unclean_elections, partitions as u64);

@@ -8,12 +8,12 @@ use broker_config::ListenerUse;
 use broker_network::request::{Outcome, Pending, read_principal};
 use model::ErrorCode;
 use model::acl::Operation;
+use wire::Segment;
 use wire::messages::envelope::{EnvelopeRequest as Request, EnvelopeResponse as Response};
-use wire::{ApiKey, Segment};
 
 use crate::dispatch::{
-    ANONYMOUS, Access, ApiSpec, ApiTable, Awaited, ConnectionInfo, Handler, Keeps, Node, Place, Proof, Reply,
-    RequestContext, payload,
+    ANONYMOUS, Access, ApiSpec, ApiTable, Awaited, ConnectionInfo, ControllerCall, Handler, Keeps, Node,
+    Place, Proof, Reply, RequestContext, payload,
 };
 use crate::handlers::APIS;
 
@@ -41,8 +41,8 @@ impl Handler for Envelope {
         match FORWARDED.parse(node.config.network.versions, request.request_data) {
             Ok(inner) if inner.is_by_controller() => {
                 // The listener it came through decides nothing here: what is forwarded is the controller's to do.
-                let api = (inner.api(), inner.version());
-                reply(node, api, FORWARDED.run_here(node, inner, &connection))
+                let call = ControllerCall::begin(node, inner.api(), inner.version());
+                reply(node, call, FORWARDED.run_here(node, inner, &connection))
             }
             _ => Reply::Now(refused(ErrorCode::InvalidRequest)),
         }
@@ -76,24 +76,24 @@ fn client(context: &RequestContext, request: &Request) -> Option<Arc<ConnectionI
 }
 
 /// The answer to the client, once it is there.
-fn reply(node: &Arc<Node>, api: (ApiKey, i16), outcome: Outcome) -> Reply<Response> {
+fn reply(node: &Arc<Node>, call: ControllerCall, outcome: Outcome) -> Reply<Response> {
     match outcome {
         // The broker sends it to the next controller.
-        Outcome::Answer(frame) if FORWARDED.is_not_controller(node, api, &frame) => {
+        Outcome::Answer(frame) if FORWARDED.is_not_controller(node, call, &frame) => {
             Reply::Now(refused(ErrorCode::NotController))
         }
         Outcome::Answer(frame) => Reply::Now(answer(node, &frame)),
         Outcome::Pending(pending) => Reply::Later {
             answer: Box::new(Enveloped {
                 node: node.clone(),
-                api,
+                call,
                 pending,
             }),
             keeps: Keeps::Request,
         },
         Outcome::Blocking(work) => {
             let node = node.clone();
-            Reply::Blocking(Box::new(move || reply(&node, api, work())))
+            Reply::Blocking(Box::new(move || reply(&node, call, work())))
         }
         Outcome::Nothing | Outcome::Close(_) => Reply::Now(refused(ErrorCode::InvalidRequest)),
     }
@@ -112,13 +112,13 @@ fn answer(node: &Node, frame: &[Segment]) -> Response {
 
 struct Enveloped {
     node: Arc<Node>,
-    api: (ApiKey, i16),
+    call: ControllerCall,
     pending: Box<dyn Pending>,
 }
 
 impl Awaited<Response> for Enveloped {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Reply<Response>> {
         let outcome = ready!(self.pending.poll(context));
-        Poll::Ready(reply(&self.node, self.api, outcome))
+        Poll::Ready(reply(&self.node, self.call, outcome))
     }
 }
