@@ -449,6 +449,7 @@ impl HostedPartition {
         if is_recovering == Some(true) {
             // Nobody is answered before.
             self.dir().queue_for_sync(self, SyncNeed::Waiting);
+            self.look_after();
         }
     }
 
@@ -524,6 +525,9 @@ impl HostedPartition {
         };
         wake(woken);
         if let Err(error) = applied {
+            // The marker file must not outlive a change that did not happen. This writes nothing, and so cannot fail.
+            let kept = self.config().durability;
+            let _ = self.early.lock().permit(kept);
             let name = &self.topic_partition;
             tracing::warn!("{name}: cannot write buffered appends: {error}; {KEEPS_FSYNC}");
             self.dir().write_failed(name, &error);
@@ -576,8 +580,13 @@ impl HostedPartition {
         if let Err(error) = self.remove_deleted(now_ms, stop) {
             self.dir().write_failed(&self.topic_partition, &error);
         }
-        let has_deleted = self.with(|replica, _| replica.log().has_deleted());
-        if has_deleted == Some(true) || self.lock().waits_for_flush() {
+        if self.with(|replica, _| replica.is_recovering()) == Some(true)
+            && let Some(Err(error)) = self.with_files(HostedReplica::resume_truncation)
+        {
+            self.dir().write_failed(&self.topic_partition, &error);
+        }
+        let is_pending = self.with(|replica, _| replica.log().has_deleted() || replica.is_recovering());
+        if is_pending == Some(true) || self.lock().waits_for_flush() {
             self.look_after();
         }
     }

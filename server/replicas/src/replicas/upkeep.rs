@@ -122,13 +122,15 @@ impl Replicas {
         self.dirs.working().find(|dir| dir.log_dir().path() == path)
     }
 
-    fn each_tick(self: &Arc<Self>, dir: &Arc<HostedDir>, now_ms: i64) {
+    pub(super) fn each_tick(self: &Arc<Self>, dir: &Arc<HostedDir>, now_ms: i64) {
         dir.check_space();
         dir.adjust_ballast();
         dir.free_descriptors();
         for partition in dir.take_looked_after() {
             partition.upkeep(now_ms, &self.upkeep.stop);
             self.watch_lag(&partition);
+            // A leader may have recovered since its election, with no follower whose fetch would report that.
+            self.propose_if_wanted(&partition);
         }
     }
 

@@ -1,7 +1,10 @@
 //! When a partition's syncs are urgent, and how it handles write errors outside an append.
 
 use broker_runtime::clock::now_ms;
+use metadata::MetadataRecord;
 use storage::{Disk as _, SimDisk, SimFaults};
+use wire::internal::metadata_log::PartitionChangeRecord;
+use wire::messages::alter_partition::AlterPartitionRequest;
 
 use super::super::fixture::Fixture;
 use super::*;
@@ -47,10 +50,9 @@ fn capacity(capacity: u64) -> SimFaults {
     }
 }
 
-#[test]
-fn a_durability_change_on_a_full_disk_keeps_fsync_and_reports_the_shortage() {
-    let disk = SimDisk::new(1);
-    let (mut fixture, orders) = orders_on(&disk);
+/// A partition whose change to `pagecache` has failed, because its buffered append does not fit on the disk.
+fn changed_on_a_full_disk(disk: &SimDisk) -> (Fixture, Arc<HostedPartition>) {
+    let (mut fixture, orders) = orders_on(disk);
     orders.dir().log_dir().write_buffers().set_limit(8, 1 << 20);
     let large = batch(&vec![7; 300_000]);
     orders
@@ -60,6 +62,23 @@ fn a_durability_change_on_a_full_disk_keeps_fsync_and_reports_the_shortage() {
 
     disk.set_faults(capacity(100_000));
     fixture.set("orders", "durability", "pagecache");
+    (fixture, orders)
+}
+
+#[test]
+fn a_partition_that_keeps_fsync_is_not_in_doubt_after_a_crash() {
+    let disk = SimDisk::new(1);
+    let (_fixture, orders) = changed_on_a_full_disk(&disk);
+    disk.set_faults(SimFaults::default());
+    orders.dir().sync_files(std::slice::from_ref(&orders));
+    orders.delete_old_segments(now_ms()).unwrap();
+    assert!(!orders.counted_early());
+}
+
+#[test]
+fn a_durability_change_on_a_full_disk_keeps_fsync_and_reports_the_shortage() {
+    let disk = SimDisk::new(1);
+    let (mut fixture, orders) = changed_on_a_full_disk(&disk);
     assert!(orders.look(|it| it.is_leader()));
     assert!(orders.dir().is_full() && !orders.dir().is_failed());
     assert_eq!(orders.config().durability, Durability::Fsync);
@@ -129,13 +148,11 @@ fn a_sync_error_in_a_durability_change_fails_the_directory() {
     assert!(orders.dir().is_failed());
 }
 
-#[test]
-fn a_shutdown_that_finishes_a_full_truncation_checkpoints_no_old_offset() {
-    let disk = SimDisk::new(1);
-    let (mut fixture, orders) = orders_on(&disk);
-    append(&orders, Acks::Leader).unwrap();
+/// Leaves a full truncation unfinished, for lack of descriptors that lasts.
+fn fail_to_truncate_fully(orders: &Arc<HostedPartition>, disk: &SimDisk) {
+    append(orders, Acks::Leader).unwrap();
     let announced = orders.with(|replica, woken| {
-        replica.resign(i32::MAX, woken);
+        replica.resign(0, woken);
         replica.announce_cut(Offset(0)).unwrap()
     });
     let dir = orders.dir().log_dir();
@@ -146,9 +163,45 @@ fn a_shutdown_that_finishes_a_full_truncation_checkpoints_no_old_offset() {
     });
     let restarted = orders.with(|replica, woken| replica.restart_at(ticket, Offset(0), now_ms(), woken));
     restarted.unwrap().unwrap_err();
+}
+
+#[test]
+fn an_unclean_leader_finishes_its_truncation_and_reports_its_recovery_within_a_tick() {
+    let (disk, (sender, requests)) = (SimDisk::new(1), std::sync::mpsc::channel());
+    let controller = Arc::new(move |request, _| drop(sender.send(request)));
+    let mut fixture = Fixture::of_cluster(Arc::new(disk.clone()), &[], controller);
+    fixture.replicas().upkeep.stop.call();
+    let topic_id = fixture.topic("orders", 1, &[]);
+    let orders = fixture.replicas().partition("orders", 0).unwrap();
+    orders.never_sync();
+    fail_to_truncate_fully(&orders, &disk);
+    fixture.apply([MetadataRecord::PartitionChange(PartitionChangeRecord {
+        topic_id,
+        partition_id: 0,
+        leader: 1,
+        leader_recovery_state: 1,
+        ..PartitionChangeRecord::default()
+    })]);
+    let tick = || fixture.replicas().each_tick(orders.dir(), now_ms());
+    tick();
+    assert!(orders.look(|it| it.is_recovering()) && requests.try_recv().is_err());
+
+    disk.set_faults(SimFaults::default());
+    tick();
+    let request: AlterPartitionRequest = requests.try_recv().unwrap();
+    assert_eq!(request.topics[0].partitions[0].leader_recovery_state, 0);
+    append(&orders, Acks::Leader).unwrap();
+}
+
+#[test]
+fn a_shutdown_that_finishes_a_full_truncation_checkpoints_no_old_offset() {
+    let disk = SimDisk::new(1);
+    let (mut fixture, orders) = orders_on(&disk);
+    fail_to_truncate_fully(&orders, &disk);
     disk.set_faults(SimFaults::default());
 
     fixture.close();
+    let dir = orders.dir().log_dir();
     let checkpoint = disk.read(&dir.path().join("recovery-point-offset-checkpoint"));
     assert_eq!(
         String::from_utf8(checkpoint.unwrap()).unwrap(),

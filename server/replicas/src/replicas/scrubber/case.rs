@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use broker_runtime::metrics::Metrics;
 use model::{Offset, TopicPartition};
-use storage::{Check, Findings, RepairError, SealedSegment};
+use storage::{Check, Findings, RepairError, SealedSegment, Shortage};
 
 use super::mend::NotMended;
-use super::{HostedPartition, Scrubber};
+use super::{HostedPartition, Scrubber, is_disk_error};
 
 /// The pause between two attempts doubles from the one to the other.
 const BACKOFF_MIN: Duration = Duration::from_millis(250);
@@ -117,6 +117,12 @@ impl Scrubber {
             }
             Err(NotMended::Repair(RepairError::Overtaken)) => {}
             Err(NotMended::Repair(RepairError::Outdated)) => case.findings = None,
+            // Unreadable pages count as corruption, so this is a write or a sync. A sync must not be repeated: it could succeed.
+            Err(NotMended::Repair(RepairError::Disk(error)))
+                if is_disk_error(&error) && Shortage::behind(&error).is_none() =>
+            {
+                self.dir.write_failed(partition.topic_partition(), &error);
+            }
             Err(error) => {
                 let why = format!("{error}; {}", error.remedy(findings));
                 if why != case.told {

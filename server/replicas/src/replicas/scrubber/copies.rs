@@ -41,9 +41,9 @@ struct Fetched {
 
 /// See the module.
 pub(super) struct Copies {
-    config: Arc<NodeConfig>,
-    metadata: Arc<MetadataCache>,
-    peers: Arc<Peers>,
+    pub(super) config: Arc<NodeConfig>,
+    pub(super) metadata: Arc<MetadataCache>,
+    pub(super) peers: Arc<Peers>,
 }
 
 impl Copies {

@@ -8,6 +8,8 @@ mod copies;
 mod doubt;
 mod mend;
 mod pass;
+#[cfg(test)]
+mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
