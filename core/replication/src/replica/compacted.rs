@@ -6,7 +6,7 @@
 //! lacks.
 
 use bytes::Bytes;
-use model::{BrokerId, Offset};
+use model::Offset;
 use wire::records::{Entry, batches, entries};
 
 use super::leading::Follower;
@@ -19,27 +19,24 @@ const PAUSE_MIN_MS: i64 = 60_000;
 /// records are, so their tombstones are still to come.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct FullSync {
-    /// Another leader may have compacted further.
-    leader: BrokerId,
+    /// Another leader may have compacted further, and so may this one in another epoch.
+    following: Following,
     /// When the records that arrived last were requested.
     fetched_ms: i64,
 }
 
 impl<P, F: Clone> Replica<P, F> {
     /// The lowest log end offset of this leader's followers that may be in a [`FullSync`], which looks for no missed deletions.
-    /// One that is fenced on the way may continue it.
-    pub(super) fn lowest_catching_up(&self) -> Option<Offset> {
-        let outside = self.as_leader()?.followers.iter().filter(|it| !it.member.in_sync);
-        let catching_up =
-            outside.filter(|it| it.member.is_active || it.told.is_some_and(|told| !told.was_in_sync));
-        catching_up.map(Follower::end).min()
+    pub(super) fn lowest_in_full_sync(&self) -> Option<Offset> {
+        let followers = self.as_leader()?.followers.iter();
+        followers.filter(|it| it.is_in_full_sync).map(Follower::end).min()
     }
 
     /// Whether the log has to be emptied instead of appending these records. Never so for a replica that can be elected
     /// cleanly: that has everything below the leader's high watermark.
     pub(super) fn may_have_missed_deletions(
         &mut self,
-        Following { leader, leader_epoch }: Following,
+        following: Following,
         records: &Bytes,
         marks: LeadersMarks,
         now_ms: i64,
@@ -51,7 +48,7 @@ impl<P, F: Clone> Replica<P, F> {
             batches(records)
                 .map_while(Result::ok)
                 .take(1)
-                .all(|it| it.header().leader_epoch < leader_epoch)
+                .all(|it| it.header().leader_epoch < following.leader_epoch)
         };
         if !config.cleanup.compact
             || (end >= marks.high_watermark && (self.is_electable || !is_before_epoch()))
@@ -64,11 +61,11 @@ impl<P, F: Clone> Replica<P, F> {
         }
         let pause_max_ms = config.delete_retention_ms.max(PAUSE_MIN_MS);
         let continues = self.full_sync.take().is_some_and(|sync| {
-            sync.leader == leader && now_ms.saturating_sub(sync.fetched_ms) <= pause_max_ms
+            sync.following == following && now_ms.saturating_sub(sync.fetched_ms) <= pause_max_ms
         });
         if continues || end == self.log.log_start_offset() {
             self.full_sync = Some(FullSync {
-                leader,
+                following,
                 fetched_ms: now_ms.saturating_sub(marks.age_ms),
             });
             return false;

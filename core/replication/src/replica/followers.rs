@@ -176,6 +176,8 @@ impl Follower {
         let before = self.told.filter(|told| told.broker_epoch == asked.broker_epoch);
         let known = before.map_or(Offset::NONE, |told| told.end);
         let offset = asked.fetch.offset;
+        self.is_in_full_sync |=
+            offset == asked.log_start_offset && offset < leaders_end && !self.member.in_sync;
         let (end, leaders_end) = match asked.end {
             ToldEnd::Log(durable) => {
                 let durable = durable.unwrap_or(offset).min(offset);
@@ -198,7 +200,6 @@ impl Follower {
             end,
             log_start_offset: asked.log_start_offset,
             leaders_end,
-            was_in_sync: self.member.in_sync,
         });
         self.late_below = self.late_below.filter(|below| end < *below);
         self.is_joining &= self.is_eligible();

@@ -82,8 +82,6 @@ pub(super) struct Told {
     pub(super) log_start_offset: Offset,
     /// The end of the leader's log when the follower fetched last.
     pub(super) leaders_end: Offset,
-    /// Whether the follower was in the ISR then.
-    pub(super) was_in_sync: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -99,6 +97,8 @@ pub(super) struct Follower {
     pub(super) late_below: Option<Offset>,
     /// How many fetches in a row began where the leader's log had ended at the fetch before.
     pub(super) caught_up_fetches: u8,
+    /// It has begun to replicate into an empty log in this epoch, and has not joined the ISR since.
+    pub(super) is_in_full_sync: bool,
 }
 
 /// How far the leader's log is.
@@ -117,6 +117,7 @@ impl Follower {
             is_joining: false,
             late_below: None,
             caught_up_fetches: 0,
+            is_in_full_sync: false,
         }
     }
 
@@ -254,6 +255,7 @@ impl Leading {
                     follower.caught_up_fetches = 0;
                 }
                 follower.member = *member;
+                follower.is_in_full_sync &= !member.in_sync;
                 follower.is_joining &= !member.in_sync && follower.is_eligible();
                 follower
             })

@@ -63,7 +63,7 @@ impl<P, F: Clone> Replica<P, F> {
     /// What a cleaner needs of the log; see [`storage::Log::to_clean`].
     pub fn to_clean(&self) -> Option<LogToClean> {
         let mut log = self.log.to_clean(self.last_stable_offset())?;
-        if let Some(offset) = self.lowest_catching_up() {
+        if let Some(offset) = self.lowest_in_full_sync() {
             log.keep_deletions_from(offset);
         }
         Some(log)

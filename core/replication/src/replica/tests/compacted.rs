@@ -89,7 +89,6 @@ fn deleted_while_away() -> Stage {
     stage.elect(0, 1, &[0, 1]);
     stage.put(0, "deleted", Some("v"));
     stage.catch_up(1);
-    stage.fenced = &[1, 2];
     stage.elect(0, 2, &[0]);
     for (key, value) in [
         ("a", Some("1")),
@@ -237,9 +236,8 @@ fn a_new_replica_that_pauses_beyond_delete_retention_ms_is_restarted() {
 
 /// Follower 2 has begun to replicate from the start, and has the first batch. `write` appends the log, which the leader then
 /// compacts often enough to remove a tombstone or a marker.
-fn replicating_slowly(fenced: &'static [usize], write: impl FnOnce(&mut Stage)) -> Stage {
+fn replicating_slowly(write: impl FnOnce(&mut Stage)) -> Stage {
     let mut stage = compacted();
-    stage.fenced = fenced;
     stage.elect(0, 1, &[0]);
     write(&mut stage);
     for key in ["b", "c", "d"] {
@@ -257,26 +255,41 @@ fn replicating_slowly(fenced: &'static [usize], write: impl FnOnce(&mut Stage)) 
 // Redpanda #16295.
 #[test]
 fn a_tombstone_stays_until_a_replica_that_is_catching_up_has_it() {
-    for fenced in [&[1][..], &[1, 2]] {
-        let mut stage = replicating_slowly(fenced, |stage| {
-            for key in ["deleted", "1", "2", "3"] {
-                stage.put(0, key, Some("v"));
-            }
-            stage.put(0, "deleted", None);
-        });
-        assert_eq!(
-            stage.keys(2),
-            ["deleted", "1", "2", "3", "deleted", "b", "c", "d"]
-        );
-        stage.compact(0);
-        assert_eq!(stage.keys(0), ["1", "2", "3", "b", "c", "d"]);
-    }
+    let mut stage = replicating_slowly(|stage| {
+        for key in ["deleted", "1", "2", "3"] {
+            stage.put(0, key, Some("v"));
+        }
+        stage.put(0, "deleted", None);
+    });
+    assert_eq!(
+        stage.keys(2),
+        ["deleted", "1", "2", "3", "deleted", "b", "c", "d"]
+    );
+    stage.compact(0);
+    assert_eq!(stage.keys(0), ["1", "2", "3", "b", "c", "d"]);
+}
+
+#[test]
+fn it_does_not_stay_for_a_replica_that_left_the_isr_and_stopped() {
+    let mut stage = deleted_while_away();
+    assert_eq!(stage.fetch_one(1), Heard::Records(1));
+    stage.now_ms += DELETE_RETENTION_MS;
+    stage.compact(0);
+    assert_eq!(stage.keys(0), ["a", "b"]);
+}
+
+// The leader has forgotten that it was catching up.
+#[test]
+fn a_new_replica_is_restarted_at_a_gap_after_a_new_epoch_of_the_same_leader() {
+    let mut stage = replicating_an_old_log();
+    stage.elect(0, 3, &[0]);
+    assert_eq!(stage.fetch_one(2), Heard::Cut(0));
 }
 
 #[test]
 fn so_does_an_abort_marker() {
     let (id, epoch) = (ProducerId(7), ProducerEpoch(0));
-    let stage = replicating_slowly(&[1], |stage| {
+    let stage = replicating_slowly(|stage| {
         for (base_sequence, kind) in [(0, ControlRecordType::Abort), (1, ControlRecordType::Commit)] {
             let producer = Producer {
                 id,

@@ -22,8 +22,6 @@ pub(super) struct Stage {
     pub(super) now_ms: i64,
     /// How long the next fetch response is in the network.
     pub(super) next_delay_ms: i64,
-    /// The brokers that are fenced from the next election on.
-    pub(super) fenced: &'static [usize],
 }
 
 /// What a follower heard.
@@ -59,7 +57,6 @@ impl Stage {
             least: 2,
             now_ms: NOW,
             next_delay_ms: 0,
-            fenced: &[],
         }
     }
 
@@ -74,7 +71,7 @@ impl Stage {
             id: broker(id),
             broker_epoch: Some(BrokerEpoch(self.nodes[id].broker_epoch)),
             in_sync: in_sync.contains(&id),
-            is_active: !self.fenced.contains(&id),
+            is_active: true,
         };
         Leadership {
             leader: broker(leader),
