@@ -97,6 +97,8 @@ pub struct Manifest {
     pub(crate) end: Offset,
     /// Compaction has seen the keys below this offset.
     pub(crate) compacted: Offset,
+    /// The log end offset when the manifest was created. Below it, the replicas may have compacted differently.
+    pub(crate) untiered_end: Offset,
     /// The leader epoch of the offset before `end`, also when that is below `start`.
     pub(crate) last_epoch: Option<LeaderEpoch>,
     pub(crate) epochs: Vec<EpochStart>,

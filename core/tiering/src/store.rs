@@ -121,6 +121,7 @@ pub(crate) fn encode(key: &str, manifest: &Manifest) -> Result<Bytes, TierError>
         pages: manifest.pages.iter().map(page).collect(),
         segments: inline.map(encode_segment).collect(),
         garbage: manifest.garbage.iter().map(garbage).collect(),
+        untiered_end_offset: manifest.untiered_end.0,
     };
     seal(key, &stored)
 }
@@ -150,6 +151,7 @@ pub(crate) fn decode(stored: &TierManifest) -> Manifest {
         start: Offset(stored.start_offset),
         end: Offset(stored.end_offset),
         compacted: Offset(stored.compacted_offset),
+        untiered_end: Offset(stored.untiered_end_offset),
         last_epoch: (stored.last_epoch >= 0).then_some(LeaderEpoch(stored.last_epoch)),
         epochs: stored.epochs.iter().map(epoch).collect(),
         pages: stored.pages.iter().map(page).collect(),

@@ -262,7 +262,10 @@ impl Leader {
         let leader = self
             .task
             .observe(&mut self.replica, self.now_ms, &mut Vec::new())?;
-        let step = self.task.next_step(&leader, self.now_ms)?;
+        let Some(step) = self.task.next_step(&leader, self.now_ms) else {
+            self.task.rest();
+            return None;
+        };
         let result = ready(self.task.run(step, bucket, &leader, self.now_ms));
         if let Ok(Done::Restart(state)) = &result {
             let resumed = self.resume_under(SimFaults::default(), state);

@@ -3,22 +3,27 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use model::Offset;
-use wire::records::{Batch, RecordError, StoredRecord};
+use model::{Offset, ProducerId};
+use wire::records::{Batch, ControlRecordType, RecordError, StoredRecord};
 
 use super::filter::rewrite_of;
 use super::key_hash::KeyHasher;
 use crate::log::LogConfig;
+use crate::producers::marker_of;
 
-/// About what a key takes in the map.
-const KEY_BYTES: usize = 48;
+/// About what a tombstone takes in memory.
+const TOMBSTONE_BYTES: usize = 48;
 
-/// The offset of each key's newest tombstone. Its memory grows with the number of keys, up to a limit.
+type KeyHash = [u64; 2];
+
+/// The offset of each key's newest committed tombstone. Its memory grows with their number, up to a limit.
 #[derive(Debug)]
 pub struct Tombstones {
     hasher: KeyHasher,
-    newest: BTreeMap<[u64; 2], Offset>,
-    keys_max: usize,
+    newest: BTreeMap<KeyHash, Offset>,
+    /// Those of transactions wait for their marker: the index of aborted transactions may have lost an entry.
+    undecided: BTreeMap<(ProducerId, KeyHash), Offset>,
+    count_max: usize,
 }
 
 impl Tombstones {
@@ -27,28 +32,44 @@ impl Tombstones {
         Tombstones {
             hasher: KeyHasher::new(secret),
             newest: BTreeMap::new(),
-            keys_max: max_bytes / KEY_BYTES,
+            undecided: BTreeMap::new(),
+            count_max: max_bytes / TOMBSTONE_BYTES,
         }
     }
 
-    /// Notes the tombstones of the next committed batch, as far as there is room.
-    pub fn note(&mut self, batch: &Batch, config: &LogConfig) -> Result<(), RecordError> {
+    /// Notes the next batch, and returns whether it has fitted. If not, it may be noted again later.
+    pub fn note(&mut self, batch: &Batch, config: &LogConfig) -> Result<bool, RecordError> {
+        let (attributes, producer) = (batch.header().attributes, batch.header().producer_id);
+        if attributes.is_control() {
+            let is_commit = marker_of(batch).is_some_and(|it| it.kind == ControlRecordType::Commit);
+            let own = (producer, [0; 2])..=(producer, [u64::MAX; 2]);
+            for ((_, hash), offset) in self.undecided.extract_if(own, |_, _| true).filter(|_| is_commit) {
+                let newest = self.newest.entry(hash).or_insert(offset);
+                *newest = offset.max(*newest);
+            }
+            return Ok(true);
+        }
         let mut records = batch.records(config.decompression_limit)?;
         while let Some(stored) = records.next_stored() {
             let StoredRecord { offset, record, .. } = stored?;
-            if let Some(key) = record.key.filter(|_| record.value.is_none()) {
-                let hash = self.hasher.hash(key);
-                if self.newest.len() < self.keys_max || self.newest.contains_key(&hash) {
-                    self.newest.insert(hash, offset);
-                }
+            let Some(key) = record.key.filter(|_| record.value.is_none()) else {
+                continue;
+            };
+            if self.newest.len() + self.undecided.len() >= self.count_max {
+                return Ok(false);
             }
+            match attributes.is_transactional() {
+                true => self.undecided.insert((producer, self.hasher.hash(key)), offset),
+                false => self.newest.insert(self.hasher.hash(key), offset),
+            };
         }
-        Ok(())
+        Ok(true)
     }
 
     /// Forgets the tombstones below an offset.
     pub fn forget_below(&mut self, offset: Offset) {
-        self.newest.retain(|_, newest| *newest >= offset);
+        self.newest.retain(|_, it| *it >= offset);
+        self.undecided.retain(|_, it| *it >= offset);
     }
 
     /// A batch from before all noted tombstones, without the values that they delete. Its own tombstones stay.

@@ -218,7 +218,7 @@ impl Task {
 
     /// Whether it holds the memory of a compaction.
     pub fn is_compacting(&self) -> bool {
-        self.pass.is_some()
+        self.pass.is_some() || self.lookahead.is_some()
     }
 
     fn writer(&self) -> Writer {
@@ -400,7 +400,10 @@ impl Task {
         if had_one || objects.iter().any(|object| Name::of_object(object).is_some()) {
             return Err(TierError::corrupt(&dir.manifest(), "it does not exist any more"));
         }
-        Ok(Manifest::starting_at(leader.replicated_start()))
+        Ok(Manifest {
+            untiered_end: log.log_end_offset(),
+            ..Manifest::starting_at(leader.replicated_start())
+        })
     }
 
     async fn fence(&mut self, bucket: &dyn Bucket, due_ms: i64) -> Result<Done, TierError> {

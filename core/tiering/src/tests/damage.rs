@@ -117,7 +117,7 @@ fn a_missing_last_piece_does_not_keep_an_unclean_leader_from_serving() {
 }
 
 /// Closes the log, lets `damage` change the disk, and opens it again.
-fn reopen(leader: Leader, damage: impl FnOnce(&SimDisk)) -> Leader {
+pub(super) fn reopen(leader: Leader, damage: impl FnOnce(&SimDisk)) -> Leader {
     reopen_after(storage::Shutdown::Clean, leader, damage)
 }
 

@@ -1,6 +1,7 @@
 //! Tiering is enabled on a compacted topic whose replicas have not compacted equally far.
 
-use storage::{CleanProgress, Cleaning};
+use replication::Member;
+use storage::{CleanProgress, Cleaning, Disk as _};
 
 use super::*;
 
@@ -10,11 +11,23 @@ fn with_a_deleted_key(config: LogConfig) -> Leader {
     for key in ["a", "b", "c", "k", "d", "e", "f", "g"] {
         leader.append(BatchBuilder::new(), key, (key != "k").then_some("v"));
     }
-    leader.now_ms += 10_000;
+    leader.elect_with_a_follower();
     leader
 }
 
 impl Leader {
+    /// Ten seconds later. The follower is outside the ISR.
+    fn elect_with_a_follower(&mut self) {
+        self.now_ms += 10_000;
+        self.elect(1, |it| {
+            it.members.push(Member {
+                id: BrokerId(2),
+                in_sync: false,
+                ..it.members[0]
+            });
+        });
+    }
+
     fn compact_locally(&mut self) {
         self.sync();
         let log = self.replica.to_clean().unwrap();
@@ -48,7 +61,7 @@ fn a_key_stays_deleted_if_the_next_leader_has_removed_its_tombstone() {
     next.compact_locally();
     assert_eq!(next.consume(&bucket), [1, 2, 3, 5, 6, 7, 8]);
     next.replica.set_log_config(Arc::new(compacted()));
-    next.elect(1, |_| {});
+    next.elect(2, |_| {});
     next.settle(&bucket);
     assert_eq!(next.starts(), (0, 9));
     assert_eq!(next.consume(&bucket), [1, 2, 3, 5, 6, 7, 8]);
@@ -77,12 +90,9 @@ fn a_value_is_uploaded_unless_it_is_old_and_the_topic_compacted() {
 }
 
 #[test]
-fn only_a_committed_tombstone_keeps_a_value_out_of_the_bucket() {
-    for (end, records) in [
-        (Some(ControlRecordType::Commit), 1),
-        (Some(ControlRecordType::Abort), 2),
-        (None, 2),
-    ] {
+fn only_a_tombstone_with_a_commit_marker_keeps_a_value_out_of_the_bucket() {
+    use ControlRecordType::{Abort, Commit};
+    for (markers, records) in [(&[Commit][..], 1), (&[Abort], 2), (&[Abort, Commit], 2), (&[], 2)] {
         let mut leader = Leader::new(compacted(), 1);
         leader.append(BatchBuilder::new(), "a", Some("v"));
         let producer = Producer {
@@ -95,10 +105,46 @@ fn only_a_committed_tombstone_keeps_a_value_out_of_the_bucket() {
             "k",
             None,
         );
-        if let Some(kind) = end {
-            leader.end_transaction(7, kind);
-        }
-        leader.now_ms += 10_000;
-        assert_eq!(leader.upload_one_segment(&Flaky::default()), records, "{end:?}");
+        markers.iter().for_each(|kind| leader.end_transaction(7, *kind));
+        leader.append(BatchBuilder::new(), "b", Some("v"));
+        leader.append(BatchBuilder::new(), "c", Some("v"));
+        let mut leader = damage::reopen(leader, |disk| {
+            let dir = Path::new("/data/orders-0");
+            let files = disk.list(dir).unwrap();
+            let indexes = files.iter().filter(|it| it.name.ends_with(".txnindex"));
+            indexes.for_each(|it| disk.remove_file(&dir.join(&it.name)).unwrap());
+        });
+        leader.elect_with_a_follower();
+        assert_eq!(
+            leader.upload_one_segment(&Flaky::default()),
+            records,
+            "{markers:?}"
+        );
     }
+}
+
+// A restore from the bucket would lack both the value and the tombstone.
+#[test]
+fn a_tombstone_that_came_after_tiering_began_keeps_no_value_out() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(compacted(), 0));
+    leader.settle(&bucket);
+    for (key, value) in [("k", Some("v")), ("a", Some("v")), ("k", None)] {
+        leader.append(BatchBuilder::new(), key, value);
+    }
+    leader.elect_with_a_follower();
+    assert_eq!(leader.upload_one_segment(&bucket), 2);
+}
+
+#[test]
+fn the_next_leader_looks_ahead_as_far_as_the_first_and_gives_its_memory_back() {
+    let (bucket, mut leader) = (Flaky::default(), with_a_deleted_key(compacted()));
+    while bucket.objects.keys().is_empty() {
+        leader.step(&bucket).unwrap().unwrap();
+    }
+    leader.append(BatchBuilder::new(), "a", None);
+    leader.task = Task::new(tier(1), 0, LeaderEpoch(1), LIMITS, 7);
+    assert_eq!(leader.upload_one_segment(&bucket), 1);
+    assert!(leader.task.is_compacting());
+    leader.settle(&bucket);
+    assert!(!leader.task.is_compacting());
 }

@@ -21,6 +21,8 @@ pub struct TierManifest {
     pub pages: Vec<TierPageName>,
     pub segments: Vec<TierSegment>,
     pub garbage: Vec<TierGarbage>,
+    #[wire(tag = 0)]
+    pub untiered_end_offset: i64,
 }
 
 /// Where a leader epoch starts.

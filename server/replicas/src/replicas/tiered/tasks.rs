@@ -128,9 +128,13 @@ impl Tiered {
         let now_ms = now_ms();
         let leader = partition.with(|replica, woken| led.task.observe(replica, now_ms, woken))??;
         let mut step = led.task.next_step(&leader, now_ms);
+        if step.is_none() {
+            led.task.rest();
+        }
         if !led.task.is_compacting() {
-            let permit = led.compaction.take().filter(|_| step == Some(Step::Compact));
-            if step == Some(Step::Compact) {
+            let needs_memory = step.as_ref().is_some_and(|it| led.task.needs_memory(it, &leader));
+            let permit = led.compaction.take().filter(|_| needs_memory);
+            if needs_memory {
                 led.compaction = permit.or_else(|| self.compactions.clone().try_acquire_owned().ok());
                 step = step.filter(|_| led.compaction.is_some());
             }

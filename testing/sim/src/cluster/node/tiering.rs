@@ -222,6 +222,7 @@ impl Node {
                 .with(key, |it, woken| task.observe(&mut it.replica, wall_ms, woken));
             let Some(leader) = observed.flatten() else { break };
             let Some(step) = task.next_step(&leader, wall_ms) else {
+                task.rest();
                 self.tiering.led.insert(
                     key,
                     Led {
