@@ -513,9 +513,8 @@ impl Running {
                     event = "controller_resigned",
                     "this node is no longer the active controller"
                 );
-                // First, so that a refused request is recognized as one to forward.
-                self.tell_standing();
                 self.refuse_held(ControllerError::NotController);
+                self.tell_standing();
             }
             Happening::Unclean(partitions) => {
                 Metrics::add(&self.metrics.unclean_elections, partitions as u64);

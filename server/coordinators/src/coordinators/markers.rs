@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use broker_replicas::{HostedPartition, Verification};
+use broker_replicas::{Admitted, HostedPartition, Verification};
 use broker_runtime::clock::now_ms;
 use coordinator::{Answer, GroupError, ProducerIdentity, WriteError};
 use model::{CONSUMER_OFFSETS, ErrorCode};
@@ -68,10 +68,11 @@ pub(super) fn abort_of(open: &OpenTransaction) -> (ProducerIdentity, EndTransact
 }
 
 /// Aborts a [superseded transaction](HostedPartition::superseded_transaction), which the next marker would otherwise decide
-/// too (KAFKA-20716). Call it while the next one's records are admitted. `groups` is needed for `__consumer_offsets`.
+/// too (KAFKA-20716). `groups` is needed for `__consumer_offsets`.
 pub fn abort_superseded(
     groups: Option<&Groups>,
     partition: &Arc<HostedPartition>,
+    admitted: &mut Admitted<'_>,
     producer: ProducerIdentity,
     verification: Verification,
 ) -> Result<(), ErrorCode> {
@@ -79,11 +80,15 @@ pub fn abort_superseded(
         return Ok(());
     };
     let (producer, end) = abort_of(&open);
-    // The records follow the marker in the log, so they are not committed without it.
-    drop(match groups {
+    let mut fate = match groups {
         Some(groups) => append(groups, partition, producer, end)?,
         None => mark(partition, producer, end)?,
-    });
+    };
+    // Only a refusal matters. The records follow the marker in the log, so they are not committed without it.
+    if let Some(code) = fate.try_recv().ok().filter(|code| *code != ErrorCode::None) {
+        return Err(code);
+    }
+    admitted.forget_origin(producer.id);
     tracing::warn!(
         "{}: aborted a transaction without a marker, because its producer began another: producer id {}, \
          epoch {}, first offset {}",

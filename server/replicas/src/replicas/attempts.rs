@@ -24,6 +24,13 @@ pub struct Asking {
     pub(super) origins: Origins,
 }
 
+impl Asking {
+    /// A producer's open transaction has ended.
+    pub fn forget_origin(&mut self, producer_id: ProducerId) {
+        self.origins.remove(&producer_id);
+    }
+}
+
 /// While it is held, no other records or markers of transactions are appended to its partition.
 pub type Admitted<'p> = MutexGuard<'p, Asking>;
 
@@ -116,7 +123,7 @@ impl HostedPartition {
     ) -> Result<Admitted<'a>, ErrorCode> {
         let is_open = || self.is_in_transaction(producer);
         asking.admissions.admit_marker(producer, version, is_open)?;
-        asking.origins.remove(&producer.id);
+        asking.forget_origin(producer.id);
         Ok(asking)
     }
 }

@@ -367,7 +367,7 @@ impl Append {
         slot: usize,
     ) -> Result<Admitted<'p>, ErrorCode> {
         let verification = self.enlisted.of(slot, partition)?;
-        let admitted = partition.admit(producer, verification).map_err(|code| {
+        let mut admitted = partition.admit(producer, verification).map_err(|code| {
             // The transaction was open when the request arrived, so on an earlier replica of that name.
             let is_replaced = matches!(verification, Verification::Unasked)
                 && self.transactional_id.is_some()
@@ -377,7 +377,7 @@ impl Append {
                 code => code,
             }
         })?;
-        abort_superseded(None, partition, producer, verification)?;
+        abort_superseded(None, partition, &mut admitted, producer, verification)?;
         Ok(admitted)
     }
 

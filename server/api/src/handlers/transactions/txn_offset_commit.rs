@@ -118,7 +118,13 @@ async fn carry_out(
     };
     // Held until the offsets are appended: no marker comes between (rule 27).
     let decided = hosted.admit(producer, verification).and_then(|mut admitted| {
-        abort_superseded(Some(node.groups()), &hosted, producer, verification)?;
+        abort_superseded(
+            Some(node.groups()),
+            &hosted,
+            &mut admitted,
+            producer,
+            verification,
+        )?;
         let decided = submit(node, &request.group_id, |shard, now, waiter| {
             drop_deleted(&node.metadata.image(), &mut commit, judged);
             shard.commit_in_transaction(now, commit, producer, waiter)
