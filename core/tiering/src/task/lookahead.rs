@@ -3,13 +3,15 @@
 //! Until then each replica compacted by itself. Another one may have removed a tombstone that this leader still has, together
 //! with its value. If that one uploads the rest of the log, a value in the bucket is never deleted.
 
+use std::ops::Range;
+
 use bytes::Bytes;
 use model::Offset;
 use replication::TierLeader;
 use storage::{LogConfig, Tombstones};
 use wire::records::Entry;
 
-use super::upload::read;
+use super::upload::{read, unreadable};
 use super::{Step, Task};
 use crate::error::TierError;
 
@@ -24,13 +26,19 @@ pub(super) struct Lookahead {
     next: Offset,
 }
 
+/// No replica can have removed the tombstone of a younger record.
+fn is_old(entry: &Entry, config: &LogConfig, now_ms: i64) -> bool {
+    now_ms.saturating_sub(entry.max_timestamp())
+        >= config.delete_retention_ms.max(config.min_compaction_lag_ms)
+}
+
 impl Lookahead {
-    /// What is uploaded of an entry. No replica can have removed the tombstone of a young one.
+    /// What is uploaded of an entry.
     pub(super) fn apply(&self, entry: &Entry, config: &LogConfig, now_ms: i64) -> Bytes {
-        let age_min_ms = config.delete_retention_ms.max(config.min_compaction_lag_ms);
-        let is_old = now_ms.saturating_sub(entry.max_timestamp()) >= age_min_ms;
         match entry {
-            Entry::Batch(batch) if is_old && !batch.header().attributes.is_control() => {
+            Entry::Batch(batch)
+                if is_old(entry, config, now_ms) && !batch.header().attributes.is_control() =>
+            {
                 // No cleaner gets past a batch that cannot be decoded.
                 let applied = self.tombstones.apply(batch, config);
                 applied.unwrap_or_else(|_| batch.bytes().clone())
@@ -45,7 +53,11 @@ impl Lookahead {
             if self.next >= end {
                 return Ok(true);
             }
-            let entries = read(leader.log.reader(), &mut (self.next..end))?;
+            let log = leader.log.reader();
+            // A gap may have held the marker that aborts a tombstone.
+            log.check_no_gap(self.next, leader.stable_end)
+                .map_err(|error| unreadable(self.next, error))?;
+            let entries = read(log, &mut (self.next..end))?;
             if entries.is_empty() {
                 return Ok(true);
             }
@@ -70,12 +82,14 @@ impl Task {
             && upload_end < self.view.manifest.untiered_end
     }
 
-    /// Whether a step takes the memory of a compaction, which the host grants to one task at a time.
-    pub fn needs_memory(&self, step: &Step, leader: &TierLeader) -> bool {
-        match step {
-            Step::Upload(offsets) => self.needs_lookahead(leader, offsets.end),
-            step => *step == Step::Compact,
-        }
+    /// Whether a step may read ahead. That takes as much memory as a compaction, so the host lets one task do it at a time.
+    pub fn may_look_ahead(&self, step: &Step, leader: &TierLeader) -> bool {
+        matches!(step, Step::Upload(offsets) if self.needs_lookahead(leader, offsets.end))
+    }
+
+    /// Whether it holds that memory.
+    pub fn is_looking_ahead(&self) -> bool {
+        self.lookahead.is_some()
     }
 
     /// Frees what an upload can read again. The host calls it when there is no next step.
@@ -84,8 +98,15 @@ impl Task {
     }
 
     /// Does a part of the reading that an upload needs, and returns whether it can begin.
-    pub(super) fn look_ahead(&mut self, leader: &TierLeader, upload_end: Offset) -> Result<bool, TierError> {
-        if !self.needs_lookahead(leader, upload_end) {
+    pub(super) fn look_ahead(
+        &mut self,
+        leader: &TierLeader,
+        mut upload: Range<Offset>,
+        now_ms: i64,
+    ) -> Result<bool, TierError> {
+        let upload_end = upload.end;
+        let begins_old = |first: Vec<Entry>| first.iter().any(|it| is_old(it, &leader.config, now_ms));
+        if !self.needs_lookahead(leader, upload_end) || !begins_old(read(leader.log.reader(), &mut upload)?) {
             self.lookahead = None;
             return Ok(true);
         }

@@ -218,7 +218,7 @@ impl Task {
 
     /// Whether it holds the memory of a compaction.
     pub fn is_compacting(&self) -> bool {
-        self.pass.is_some() || self.lookahead.is_some()
+        self.pass.is_some()
     }
 
     fn writer(&self) -> Writer {
@@ -307,8 +307,13 @@ impl Task {
             Step::Sweep => (sweep, &mut self.sweep_ms, later_ms),
             _ => (essential, &mut self.retry_ms, backoff_ms),
         };
-        // Reading a manifest again is no progress while it cannot be written.
-        let is_progress = error.is_none() && (*step != Step::Load || self.tier.is_read_replica);
+        // Reading a manifest or the log again is no progress while nothing can be written.
+        let is_progress = error.is_none()
+            && match step {
+                Step::Load => self.tier.is_read_replica,
+                Step::Upload(_) => self.staged.is_some(),
+                _ => true,
+            };
         if is_progress {
             *slot = None;
         }
@@ -323,7 +328,7 @@ impl Task {
                 (Some(error.clone()), failed_ms, self.failures.saturating_add(1));
         }
         if error.is_some() && matches!(step, Step::Upload(_) | Step::Compact) {
-            (self.pass, self.sweep_ms) = (None, self.sweep_ms.min(due_ms));
+            (self.pass, self.lookahead, self.sweep_ms) = (None, None, self.sweep_ms.min(due_ms));
         }
         if matches!(error, Some(TierError::Damaged { .. })) {
             self.upload_ms = later_ms;

@@ -22,7 +22,7 @@ fn damaged(offset: Offset, cause: impl std::fmt::Display) -> TierError {
     TierError::Damaged { offset, cause }
 }
 
-fn unreadable(offset: Offset, error: ReadError) -> TierError {
+pub(super) fn unreadable(offset: Offset, error: ReadError) -> TierError {
     match error {
         ReadError::OutOfRange { .. } => error.into(),
         error => damaged(offset, error),
@@ -105,7 +105,7 @@ impl Task {
         let (log, name, Range { start, end }) = (leader.log.reader(), self.new_name(offsets.start), offsets);
         check_no_gap_before(leader, self.view.manifest.end, start)?;
         check_no_gap_after(leader, start..end)?;
-        if !self.look_ahead(leader, end)? {
+        if !self.look_ahead(leader, start..end, now_ms)? {
             return Ok(Done::Nothing);
         }
         // Including those whose markers are in later segments.

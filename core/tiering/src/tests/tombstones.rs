@@ -144,7 +144,35 @@ fn the_next_leader_looks_ahead_as_far_as_the_first_and_gives_its_memory_back() {
     leader.append(BatchBuilder::new(), "a", None);
     leader.task = Task::new(tier(1), 0, LeaderEpoch(1), LIMITS, 7);
     assert_eq!(leader.upload_one_segment(&bucket), 1);
-    assert!(leader.task.is_compacting());
+    assert!(leader.task.is_looking_ahead());
     leader.settle(&bucket);
-    assert!(!leader.task.is_compacting());
+    assert!(!leader.task.is_looking_ahead());
+}
+
+// The gap may have held the marker that aborts a tombstone.
+#[test]
+fn the_lookahead_waits_at_a_gap_that_awaits_repair() {
+    let remove = |disk: &SimDisk| {
+        let path = Path::new("/data/orders-0/00000000000000000006.log");
+        disk.remove_file(path).unwrap();
+    };
+    let (bucket, mut leader) = (
+        Flaky::default(),
+        damage::reopen(Leader::new(compacted(), 9), remove),
+    );
+    leader.elect_with_a_follower();
+    let error = leader.work(&bucket);
+    assert!(matches!(error, Some(TierError::Damaged { .. })), "{error:?}");
+    assert_eq!(bucket.manifest().offsets().end, Offset(0));
+}
+
+#[test]
+fn reading_ahead_does_not_clear_the_error_of_an_upload() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(compacted(), 140));
+    leader.elect_with_a_follower();
+    bucket.set(Some(("00000000000000000000-", Fault::Fails)));
+    assert!(leader.work(&bucket).is_some());
+    leader.now_ms += 10_000;
+    assert_eq!(leader.step(&bucket), Some(Ok(Done::Nothing)));
+    assert!(leader.task.error().is_some());
 }

@@ -5,6 +5,7 @@
 //! thread runs the sockets and schedules the tasks. Three pools block on the work itself, because it also reads disks.
 
 mod metered;
+mod permit;
 mod pool;
 mod reading;
 mod report;
@@ -69,6 +70,8 @@ pub(super) struct Tiered {
     manifests: Pool,
     /// One compaction runs at a time, because each takes `log.cleaner.dedupe.buffer.size`.
     compactions: Arc<tokio::sync::Semaphore>,
+    /// The same for uploads that read ahead.
+    lookaheads: Arc<tokio::sync::Semaphore>,
     has_news: Notify,
     lacks_room: Notify,
     stopping: watch::Sender<bool>,
@@ -137,6 +140,7 @@ impl Replicas {
             readers: Pool::new("remote-reader", halt),
             manifests: Pool::new("remote-manifest", halt),
             compactions: Arc::new(tokio::sync::Semaphore::new(1)),
+            lookaheads: Arc::new(tokio::sync::Semaphore::new(1)),
             has_news: Notify::new(),
             lacks_room: Notify::new(),
             stopping: watch::Sender::new(false),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use broker_runtime::clock::now_ms;
+use broker_runtime::clock::{now_ms, steady_ms};
 use broker_runtime::log_limit::LogLimit;
 use model::TopicPartition;
 use node::truncation::Truncation;
@@ -11,9 +11,9 @@ use parking_lot::Mutex;
 use replication::{CutRefused, TierLeader};
 use storage::{ReadError, RemoteState};
 use tiering::{Done, Step, Task, TierError, View};
-use tokio::sync::OwnedSemaphorePermit;
 
 use super::Tiered;
+use super::permit::Permit;
 use crate::replicas::partition::HostedPartition;
 use crate::replicas::syncer::sync_now;
 use crate::replicas::waiting::{Wakes, wake};
@@ -43,7 +43,8 @@ pub(super) struct TierState {
 struct Led {
     task: Box<Task>,
     generation: i64,
-    compaction: Option<OwnedSemaphorePermit>,
+    compaction: Permit,
+    lookahead: Permit,
 }
 
 impl PartitionTier {
@@ -87,7 +88,8 @@ impl Tiered {
         Some(Led {
             task: Box::new(task.in_bucket_of(self.cluster_id.clone())),
             generation,
-            compaction: None,
+            compaction: Permit::of(&self.compactions),
+            lookahead: Permit::of(&self.lookaheads),
         })
     }
 
@@ -127,19 +129,15 @@ impl Tiered {
         tier.state.lock().view = led.task.view().map(|view| (led.generation, view.clone()));
         let now_ms = now_ms();
         let leader = partition.with(|replica, woken| led.task.observe(replica, now_ms, woken))??;
-        let mut step = led.task.next_step(&leader, now_ms);
+        let step = led.task.next_step(&leader, now_ms);
         if step.is_none() {
             led.task.rest();
         }
-        if !led.task.is_compacting() {
-            let needs_memory = step.as_ref().is_some_and(|it| led.task.needs_memory(it, &leader));
-            let permit = led.compaction.take().filter(|_| needs_memory);
-            if needs_memory {
-                led.compaction = permit.or_else(|| self.compactions.clone().try_acquire_owned().ok());
-                step = step.filter(|_| led.compaction.is_some());
-            }
-        }
-        Some((leader, step))
+        let (task, now_ms) = (&led.task, steady_ms());
+        let looks_ahead = step.as_ref().is_some_and(|it| task.may_look_ahead(it, &leader));
+        let may_compact = task.is_compacting() || led.compaction.allows(step == Some(Step::Compact), now_ms);
+        let may_upload = task.is_looking_ahead() || led.lookahead.allows(looks_ahead, now_ms);
+        Some((leader, step.filter(|_| may_compact && may_upload)))
     }
 
     /// Runs one step, planned again: the job may have waited long.
@@ -158,6 +156,12 @@ impl Tiered {
                 return self.continue_with(partition, tier, None);
             };
             tier.state.lock().view = led.task.view().map(|view| (led.generation, view.clone()));
+            if result.is_err() && !led.task.is_compacting() {
+                led.compaction.failed(steady_ms());
+            }
+            if result.is_err() && !led.task.is_looking_ahead() {
+                led.lookahead.failed(steady_ms());
+            }
             // A failure that a change of leader explains is no news.
             if partition.leads_tier(&leader) {
                 tier.note_error(partition.topic_partition(), led.task.lasting_error());
