@@ -146,6 +146,17 @@ fn reopen_after(shutdown: storage::Shutdown, mut leader: Leader, damage: impl Fn
     leader
 }
 
+// KAFKA-16452.
+#[test]
+fn without_its_checkpoint_the_high_watermark_begins_at_the_local_start() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 5));
+    leader.settle(&bucket);
+    let log = reopen(leader, |_| {}).replica.into_log(&mut Vec::new());
+    assert!(log.earliest_offset() < log.log_start_offset());
+    let replica = Replica::<(), ()>::new(log, Durability::PageCache, Offset::ZERO);
+    assert_eq!(replica.high_watermark(), replica.log().log_start_offset());
+}
+
 #[test]
 fn a_restarted_leader_does_not_sweep_what_a_rolled_back_manifest_has_lost() {
     let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 2));

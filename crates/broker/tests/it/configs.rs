@@ -283,6 +283,19 @@ fn connections_and_threads_follow_their_settings() {
     }
 }
 
+// KAFKA-17584.
+#[test]
+fn a_retention_in_hours_outlasts_a_dynamic_change_of_another_key() {
+    let node = Node::start(&[("log.retention.hours", "2")]);
+    let mut client = node.connect();
+    create(&mut client, "t", &[]);
+    for name in ["", "1"] {
+        alter(&mut client, BROKER, name, &[("message.max.bytes", Some("9000"))]);
+        let shown = describe(&mut client, TOPIC, "t");
+        assert_eq!(shown["retention.ms"].value.as_deref(), Some("7200000"));
+    }
+}
+
 #[test]
 fn a_broker_answers_for_itself() {
     let node = Node::start(&[]);

@@ -526,6 +526,38 @@ fn a_compacted_topic_is_compacted_in_the_bucket_and_mirrored_whole_after_an_outa
 }
 
 #[test]
+fn the_first_uploads_of_a_replicated_compacted_topic_leave_out_deleted_values() {
+    if !Minio::is_installed() {
+        return;
+    }
+    let dir = tempfile::tempdir().unwrap();
+    let minio = Minio::start(dir.path(), testkit::free_address().to_string()).unwrap();
+    let cluster = Cluster::start(&format!("{}\n{PROMPT}", minio.properties()));
+    let shell = Shell(cluster.addresses[0].clone());
+    // Nothing is ever dirty enough to be compacted. One leader has both partitions, which take turns to read ahead.
+    let configs = "cleanup.policy=compact min.cleanable.dirty.ratio=1 delete.retention.ms=1 internal.segment.bytes=1024";
+    let configs = configs.replace(' ', " --config ");
+    shell
+        .run(&format!(
+            "kafka-topics --create --topic t --replica-assignment 1:2,1:3 --config {configs}"
+        ))
+        .ok();
+    let others = |keys: std::ops::Range<i32>| String::from_iter(keys.map(|it| format!("{it}:kept\n")));
+    let lines = format!("k:deleted\n{}k:NULL\n{}", others(0..200), others(200..400));
+    for partition in 0..2 {
+        let produce = format!("produce t -p {partition} -K : --null NULL {SMALL_BATCHES}");
+        shell.feed(&produce, &lines).ok();
+    }
+    let count = |value| shell.consume("t").lines().filter(|it| *it == value).count();
+    assert_eq!(count("deleted"), 2);
+    shell
+        .run("topic alter t -c remote.storage.enable=true -c local.retention.bytes=1")
+        .ok();
+    until(|| count("deleted") == 0);
+    assert_eq!(count("kept"), 800);
+}
+
+#[test]
 fn a_read_replica_follows_and_a_restore_takes_the_data_over() {
     let bucket = tempfile::tempdir().unwrap();
     let ((_first, owner), (_second, other)) = (dev(bucket.path(), &[]), dev(bucket.path(), &[]));
