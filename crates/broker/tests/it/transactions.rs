@@ -586,7 +586,7 @@ fn a_transaction_without_a_marker_is_not_committed_with_the_next_one() {
     assert_eq!(next.send(13, "committed"), 0);
     next.topic_id = super::rights::try_create(&mut client, "other").topic_id;
     assert_eq!((next.commit_offset(6), next.end(5, true)), (0, 0));
-    wait_until(|| open_in(&mut client, "t").is_empty() && committed(&mut client).0 == 0);
+    wait_until(|| !read(&mut client, topic, true).is_empty() && committed(&mut client).0 == 0);
     assert_eq!(read(&mut client, topic, true), ["committed"]);
     assert_eq!(committed(&mut client), (0, -1));
 }
