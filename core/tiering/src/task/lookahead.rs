@@ -92,7 +92,7 @@ impl Task {
         self.lookahead.is_some()
     }
 
-    /// Frees what an upload can read again. The host calls it when there is no next step.
+    /// Frees what an upload can read again. The host calls it when the uploads pause.
     pub fn rest(&mut self) {
         self.lookahead = None;
     }

@@ -5,7 +5,7 @@
 //! thread runs the sockets and schedules the tasks. Three pools block on the work itself, because it also reads disks.
 
 mod metered;
-mod permit;
+mod permits;
 mod pool;
 mod reading;
 mod report;

@@ -13,7 +13,7 @@ use storage::{ReadError, RemoteState};
 use tiering::{Done, Step, Task, TierError, View};
 
 use super::Tiered;
-use super::permit::Permit;
+use super::permits::Permits;
 use crate::replicas::partition::HostedPartition;
 use crate::replicas::syncer::sync_now;
 use crate::replicas::waiting::{Wakes, wake};
@@ -43,8 +43,7 @@ pub(super) struct TierState {
 struct Led {
     task: Box<Task>,
     generation: i64,
-    compaction: Permit,
-    lookahead: Permit,
+    permits: Permits,
 }
 
 impl PartitionTier {
@@ -88,8 +87,7 @@ impl Tiered {
         Some(Led {
             task: Box::new(task.in_bucket_of(self.cluster_id.clone())),
             generation,
-            compaction: Permit::of(&self.compactions),
-            lookahead: Permit::of(&self.lookaheads),
+            permits: Permits::new(&self.compactions, &self.lookaheads),
         })
     }
 
@@ -130,14 +128,10 @@ impl Tiered {
         let now_ms = now_ms();
         let leader = partition.with(|replica, woken| led.task.observe(replica, now_ms, woken))??;
         let step = led.task.next_step(&leader, now_ms);
-        if step.is_none() {
-            led.task.rest();
-        }
-        let (task, now_ms) = (&led.task, steady_ms());
+        let task = &mut *led.task;
         let looks_ahead = step.as_ref().is_some_and(|it| task.may_look_ahead(it, &leader));
-        let may_compact = task.is_compacting() || led.compaction.allows(step == Some(Step::Compact), now_ms);
-        let may_upload = task.is_looking_ahead() || led.lookahead.allows(looks_ahead, now_ms);
-        Some((leader, step.filter(|_| may_compact && may_upload)))
+        let is_allowed = led.permits.allow(task, step.as_ref(), looks_ahead, steady_ms());
+        Some((leader, step.filter(|_| is_allowed)))
     }
 
     /// Runs one step, planned again: the job may have waited long.
@@ -156,11 +150,8 @@ impl Tiered {
                 return self.continue_with(partition, tier, None);
             };
             tier.state.lock().view = led.task.view().map(|view| (led.generation, view.clone()));
-            if result.is_err() && !led.task.is_compacting() {
-                led.compaction.failed(steady_ms());
-            }
-            if result.is_err() && !led.task.is_looking_ahead() {
-                led.lookahead.failed(steady_ms());
+            if result.is_err() {
+                led.permits.failed(&mut *led.task, steady_ms());
             }
             // A failure that a change of leader explains is no news.
             if partition.leads_tier(&leader) {
