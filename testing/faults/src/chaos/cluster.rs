@@ -265,7 +265,7 @@ impl Cluster {
         Ok(self.lines_after(logged)?.iter().any(is_replay))
     }
 
-    fn lines_after(&self, logged: &[usize]) -> Result<Vec<String>> {
+    pub(crate) fn lines_after(&self, logged: &[usize]) -> Result<Vec<String>> {
         let mut lines = Vec::new();
         for (node, logged) in self.nodes.iter().zip(logged) {
             let log = std::fs::read(node.log())?;

@@ -316,6 +316,7 @@ impl Job<'_> {
         std::thread::sleep(self.random.ms(400, 1000));
         let (start_ms, logged) = (now_ms(), cluster.logged()?);
         let struck = kind.strike(cluster, &mut self.random)?;
+        let struck_ms = now_ms();
         // Half of all failures are over before anybody is taken for dead.
         let lasts = match self.random.below(2) {
             0 => self.random.ms(0, 1000),
@@ -371,6 +372,18 @@ impl Job<'_> {
             resumed_ms: failover.filter(|_| struck.dead == 1),
             ..Round::default()
         };
+        if round.resumed_ms.is_some_and(|ms| ms > FAILOVER_MAX_MS) {
+            // The bound is judged at the end of the campaign, when this cluster's logs are gone.
+            let path = self.home.join(format!("slow-failover-{start_ms}.log"));
+            let (what, cut_ms, lines) = (&struck.what, cluster.power_cut_ms, cluster.lines_after(&logged)?);
+            let report = format!(
+                "{what} from {start_ms} to {struck_ms}; last power cut at {cut_ms}; session from {heard_ms}; \
+                 recovery from {mended_ms}\npauses of the partitions: {waits:?}\n{}\n",
+                lines.join("\n")
+            );
+            std::fs::write(&path, report)?;
+            println!("slow failover: see {}", path.display());
+        }
         self.note(round, &format!("{} for {lasts:?}", struck.what), &broken)?;
         Ok(broken.is_empty())
     }
