@@ -626,6 +626,8 @@ impl HostedPartition {
             .take()
             .map(|replica| replica.into_log(&mut woken));
         wake(woken);
+        // A fetch session may keep this partition, and must not keep its task's permits.
+        self.tier.get().inspect(|tier| tier.release());
         drop(self.removing.lock());
         log
     }

@@ -234,7 +234,7 @@ fn close(partition: &HostedPartition) -> Option<Offset> {
 
 impl Replicas {
     /// Takes the partitions of a directory that has failed out of the table. On the loader's thread.
-    fn forget(&self, dir: &HostedDir) -> Vec<Arc<HostedPartition>> {
+    pub(in crate::replicas) fn forget(&self, dir: &HostedDir) -> Vec<Arc<HostedPartition>> {
         let mut members = dir.members();
         members.retain(|member| {
             let (topic_id, index) = member.key();
@@ -247,6 +247,10 @@ impl Replicas {
                 topics.insert(&name.topic, member.topic_id(), name.partition, Hosted::Offline);
             }
         });
+        // A hung disk delays closing the logs, and the other directories need the tasks' permits.
+        for tier in members.iter().filter_map(|member| member.tier.get()) {
+            tier.release();
+        }
         // Their fetchers let go of them.
         self.revisit(members.iter().map(|member| member.key()));
         members

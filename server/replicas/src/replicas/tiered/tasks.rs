@@ -113,6 +113,11 @@ impl Tiered {
                     // It may lead again already.
                     self.has_news.notify_one();
                 }
+                drop(state);
+                // It may have been released since the step was planned, and is then never scheduled again.
+                if partition.is_gone() || partition.dir().is_failed() || partition.config().tier.is_none() {
+                    tier.release();
+                }
             }
         }
     }
@@ -261,3 +266,6 @@ impl HostedPartition {
         }
     }
 }
+
+#[cfg(test)]
+mod tests;
