@@ -372,7 +372,9 @@ impl Job<'_> {
             resumed_ms: failover.filter(|_| struck.dead == 1),
             ..Round::default()
         };
-        if round.resumed_ms.is_some_and(|ms| ms > FAILOVER_MAX_MS) {
+        let is_slow = round.resumed_ms.is_some_and(|ms| ms > FAILOVER_MAX_MS);
+        self.note(round, &format!("{} for {lasts:?}", struck.what), &broken)?;
+        if is_slow {
             // The bound is judged at the end of the campaign, when this cluster's logs are gone.
             let path = self.home.join(format!("slow-failover-{start_ms}.log"));
             let (what, cut_ms, lines) = (&struck.what, cluster.power_cut_ms, cluster.lines_after(&logged)?);
@@ -384,7 +386,6 @@ impl Job<'_> {
             std::fs::write(&path, report)?;
             println!("slow failover: see {}", path.display());
         }
-        self.note(round, &format!("{} for {lasts:?}", struck.what), &broken)?;
         Ok(broken.is_empty())
     }
 
