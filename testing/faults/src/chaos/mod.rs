@@ -317,11 +317,7 @@ impl Job<'_> {
         let (start_ms, logged) = (now_ms(), cluster.logged()?);
         let struck = kind.strike(cluster, &mut self.random)?;
         let struck_ms = now_ms();
-        // Half of all failures are over before anybody is taken for dead.
-        let lasts = match self.random.below(2) {
-            0 => self.random.ms(0, 1000),
-            _ => self.random.ms(SESSION_MS + 2500, SESSION_MS + 6000),
-        };
+        let lasts = self.fault_duration();
         // What is sent into the failure waits, and meets whoever takes over.
         let busy = lasts.min(Duration::from_millis(500));
         std::thread::sleep(busy);
@@ -387,6 +383,14 @@ impl Job<'_> {
             println!("slow failover: see {}", path.display());
         }
         Ok(broken.is_empty())
+    }
+
+    /// Half of all faults end before the broker's session does.
+    fn fault_duration(&mut self) -> Duration {
+        match self.random.below(2) {
+            0 => self.random.ms(0, 1000),
+            _ => self.random.ms(SESSION_MS + 2500, SESSION_MS + 6000),
+        }
     }
 
     fn note(&mut self, round: Round, what: &str, broken: &[Broken]) -> Result<()> {
