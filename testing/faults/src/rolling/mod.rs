@@ -2,7 +2,7 @@
 //!
 //! Wanted: no error reaches an application, nothing is lost, doubled or out of order, and a partition takes no record for less
 //! than a second. What is measured is the longest time between two acknowledgements around a restart, less the usual pace; and
-//! likewise for reading, less what a client waits of its own accord. At the end a node is killed without a word, which has to show: else the measure proves nothing.
+//! likewise for reading, less what a client waits of its own accord. As a control, a node is then paused, which must exceed the bound.
 
 mod client;
 pub mod upgrade;
@@ -19,6 +19,7 @@ use harness::history::Broken;
 use harness::node::fresh_dir;
 use harness::program::{Printed as _, cli};
 use harness::time::now_ms;
+use rustix::process::Signal;
 
 use client::{PACE_MS, PARTITIONS};
 
@@ -127,7 +128,7 @@ pub fn run(binary: &Path, work: &Path, options: &Options) -> Result<bool> {
     for seen in &mut all {
         seen.broken = seen.client.judge(&cluster.bootstrap())?;
     }
-    let can_fail = options.kafka || shows_a_kill(binary, &mut cluster, &home)?;
+    let can_fail = options.kafka || shows_a_pause(binary, &mut cluster, &home)?;
     report(&all, options.passes);
     let is_good = |seen: &Seen| {
         seen.broken.is_empty()
@@ -153,19 +154,22 @@ fn around(all: &mut [Seen], work: impl FnOnce() -> Result<()>) -> Result<String>
     Ok(longest.join(", "))
 }
 
-/// The negative control: others lead only once the session of a killed node has run out, and the measure must say so.
-fn shows_a_kill(binary: &Path, cluster: &mut Cluster, home: &Path) -> Result<bool> {
+/// The negative control: a paused ISR member blocks writes. A kill would not do, because its failover can be within the bound.
+fn shows_a_pause(binary: &Path, cluster: &mut Cluster, home: &Path) -> Result<bool> {
     let home = fresh_dir(&home.join("control"))?;
     make_topic(binary, &cluster.bootstrap(), "librdkafka")?;
     let mut client = Client::start("librdkafka", binary, &cluster.bootstrap(), &home)?;
     client.wait_for_records()?;
     let since = now_ms();
-    cluster.kill_for(1, Duration::ZERO)?;
+    let node = cluster.node(1)?;
+    node.signal(Signal::STOP)?;
+    std::thread::sleep(Duration::from_millis(2 * PAUSE_MAX_MS));
+    node.signal(Signal::CONT)?;
     cluster.wait_until_healthy()?;
     std::thread::sleep(REST);
     client.hear()?;
     let longest = Pauses::default().add(&client.told.pauses_since(since));
-    println!("a node that is killed: {longest} ms without a write");
+    println!("\tcontrol with a paused node: {longest} ms without a write, which must reach {PAUSE_MAX_MS}");
     Ok(longest >= PAUSE_MAX_MS)
 }
 
