@@ -32,6 +32,12 @@ pub(super) fn is_all_brokers_down(broken: &Broken) -> bool {
     broken.anomaly == Anomaly::Error && broken.what.contains("KafkaError{code=_ALL_BROKERS_DOWN")
 }
 
+/// kafka-python's `poll` raises if a coordinator lookup and the next Metadata request both reach a stopped broker, on
+/// Apache Kafka too.
+pub(super) fn is_lost_lookup(broken: &Broken) -> bool {
+    broken.anomaly == Anomaly::Error && broken.what.contains("CoordinatorLookupError(")
+}
+
 /// The 99th percentile of the time from sending to acknowledgement, in milliseconds.
 pub(super) struct Latency {
     /// Of the records of all libraries.

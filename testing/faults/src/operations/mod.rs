@@ -28,7 +28,7 @@ use crate::power::Image;
 use crate::rolling::{NAMES, make_topic};
 use cluster::{Cluster, POLL_INTERVAL, TIMEOUT};
 use ledger::{CONTROL, Ledger, Measured, RECORDS, Round};
-use load::{Load, is_all_brokers_down, tells_of_a_kill};
+use load::{Load, is_all_brokers_down, is_lost_lookup, tells_of_a_kill};
 use steps::{Operator, Role, Step, items};
 
 /// Which steps, how large and how often.
@@ -324,7 +324,8 @@ impl Campaign<'_> {
         operator.load.wait_for_reads()?;
         operator.cluster.verify()?;
         let mut errors = operator.load.errors();
-        let is_expected = |it: &_| tells_of_a_kill(it) || step == Step::Restart && is_all_brokers_down(it);
+        let is_of_restart = |it: &_| is_all_brokers_down(it) || is_lost_lookup(it);
+        let is_expected = |it: &_| tells_of_a_kill(it) || step == Step::Restart && is_of_restart(it);
         for told in errors.extract_if(.., |it| killed.is_some() && is_expected(it)) {
             println!("  not counted: {told}");
         }
