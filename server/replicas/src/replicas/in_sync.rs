@@ -210,6 +210,9 @@ impl Replicas {
             let again = partition.with(|replica, woken| replica.proposal_answered(&proposal, answer, woken));
             if again == Some(AskAgain::Later) {
                 later.push(partition);
+            } else {
+                // If the response changed nothing, no metadata follows, and a fetch session does not read an idle partition.
+                self.propose_if_wanted(&partition);
             }
         }
         if !later.is_empty() {

@@ -247,7 +247,7 @@ impl Replicas {
                 topics.insert(&name.topic, member.topic_id(), name.partition, Hosted::Offline);
             }
         });
-        // A hung disk delays closing the logs, and the other directories need the tasks' permits.
+        // A hung disk delays closing the logs, and the other directories need the parked tasks' permits.
         for tier in members.iter().filter_map(|member| member.tier.get()) {
             tier.release();
         }

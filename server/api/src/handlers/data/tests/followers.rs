@@ -57,6 +57,16 @@ fn a_leader_that_counts_the_fetch_offset_is_asked_from_the_durable_end() {
 }
 
 #[test]
+fn an_idle_follower_is_proposed_again_after_kafkas_controller_rejected_it() {
+    let mut cluster = Cluster::new(2, Kind::ApacheKafkas, &[("replica.lag.time.max.ms", "600000")]);
+    let topic = cluster.topic(1, &[1]);
+    cluster.apply(&topic);
+    assert_eq!(cluster.respond_unchanged(ErrorCode::IneligibleReplica), [1, 2]);
+    assert_eq!(cluster.respond_unchanged(ErrorCode::None), [1]);
+    assert_eq!(cluster.decide(&[1, 2]), [1, 2]);
+}
+
+#[test]
 fn who_led_cuts_what_the_new_leader_does_not_have() {
     let mut cluster = Cluster::new(2, Kind::Ours, &[]);
     let topic = cluster.topic(1, &[1]);

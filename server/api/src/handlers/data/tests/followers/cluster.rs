@@ -13,7 +13,7 @@ use broker_replicas::{AlterPartitionAnswered, HostedPartition, Replicas};
 use bytes::Bytes;
 use metadata::image::REPLICATION;
 use metadata::{Image, MetadataRecord};
-use model::{BrokerEpoch, Uuid};
+use model::{BrokerEpoch, ErrorCode, Uuid};
 use storage::RealDisk;
 use wire::api::ApiKey;
 use wire::header::{RequestHeader, ResponseHeader};
@@ -128,14 +128,30 @@ impl Cluster {
             partition_epoch: asked.partition_epoch + 1,
             ..AlterPartitionResponsePartitionData::default()
         };
-        answered(Some(AlterPartitionResponse {
-            topics: vec![AlterPartitionResponseTopicData {
-                topic_id: TOPIC,
-                partitions: vec![made],
-            }],
-            ..AlterPartitionResponse::default()
-        }));
+        answered(Some(response_with(made)));
         asked.new_isr.clone()
+    }
+
+    /// Responds to the next proposal without raising the partition epoch, as Apache Kafka does. Returns the proposed ISR.
+    pub(super) fn respond_unchanged(&self, error: ErrorCode) -> Vec<i32> {
+        let (request, answered) = self.asked.recv_timeout(PATIENCE).unwrap();
+        let asked = &request.topics[0].partitions[0];
+        answered(Some(response_with(AlterPartitionResponsePartitionData {
+            error_code: error.code(),
+            partition_epoch: asked.partition_epoch,
+            ..AlterPartitionResponsePartitionData::default()
+        })));
+        asked.new_isr.clone()
+    }
+}
+
+fn response_with(partition: AlterPartitionResponsePartitionData) -> AlterPartitionResponse {
+    AlterPartitionResponse {
+        topics: vec![AlterPartitionResponseTopicData {
+            topic_id: TOPIC,
+            partitions: vec![partition],
+        }],
+        ..AlterPartitionResponse::default()
     }
 }
 
