@@ -35,7 +35,7 @@ use crate::handlers::data::guide::Guide;
 use crate::handlers::data::list_offsets::list_offsets;
 
 pub(super) const TOPIC: Uuid = Uuid([9; 16]);
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Whose nodes the others take them for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -117,7 +117,7 @@ impl Cluster {
 
     /// Waits for a node to ask for another in-sync set, and makes it. Only `hearing` hear of it.
     pub(super) fn decide(&mut self, hearing: &[usize]) -> Vec<i32> {
-        let (request, answered) = self.asked.recv_timeout(PATIENCE).unwrap();
+        let (request, answered) = self.asked.recv_timeout(TIMEOUT).unwrap();
         let asked = &request.topics[0].partitions[0];
         let change = change_isr(&asked.new_isr);
         for id in hearing {
@@ -134,7 +134,7 @@ impl Cluster {
 
     /// Responds to the next proposal without raising the partition epoch, as Apache Kafka does. Returns the proposed ISR.
     pub(super) fn respond_unchanged(&self, error: ErrorCode) -> Vec<i32> {
-        let (request, answered) = self.asked.recv_timeout(PATIENCE).unwrap();
+        let (request, answered) = self.asked.recv_timeout(TIMEOUT).unwrap();
         let asked = &request.topics[0].partitions[0];
         answered(Some(response_with(AlterPartitionResponsePartitionData {
             error_code: error.code(),
@@ -177,7 +177,7 @@ pub(super) fn change_leader(leader: i32, isr: &[i32]) -> MetadataRecord {
 
 /// Waits until something holds.
 pub(super) fn until(what: &str, holds: impl Fn() -> bool) {
-    testkit::Poll::new(PATIENCE.as_secs(), 5).until(what, holds);
+    testkit::Poll::new(TIMEOUT.as_secs(), 5).until(what, holds);
 }
 
 impl Node {
