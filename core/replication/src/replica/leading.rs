@@ -69,6 +69,8 @@ pub(super) enum Recovery {
     ToSync,
     /// The controller is to be told that it is.
     ToTell,
+    /// A proposal has reported it in the current partition epoch.
+    Reported,
     Done,
 }
 
@@ -262,6 +264,14 @@ impl Leading {
             .collect();
     }
 
+    /// The partition epoch has risen. Another change may have overtaken the report of a recovery; [`Leading::update`] decides.
+    pub(super) fn begin_partition_epoch(&mut self) {
+        self.forget_proposal();
+        if self.recovery == Recovery::Reported {
+            self.recovery = Recovery::ToTell;
+        }
+    }
+
     /// Newer metadata is there: whatever was proposed has been decided, or can be no more.
     pub(super) fn forget_proposal(&mut self) {
         self.proposed = None;
@@ -347,7 +357,7 @@ impl Leading {
             }
         }
         if self.recovery == Recovery::ToTell {
-            self.recovery = Recovery::Done;
+            self.recovery = Recovery::Reported;
         }
         InSyncProposal {
             leader_epoch: self.leader_epoch,

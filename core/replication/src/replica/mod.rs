@@ -115,7 +115,7 @@ impl<P, F: Clone> Replica<P, F> {
         match &mut self.role {
             Role::Leader(leading) if leading.leader_epoch == leadership.leader_epoch => {
                 if is_newer {
-                    leading.forget_proposal();
+                    leading.begin_partition_epoch();
                 }
                 leading.update(leadership);
                 self.recover();
@@ -205,7 +205,7 @@ impl<P, F: Clone> Replica<P, F> {
         match leading.recovery {
             _ if leading.awaits_manifest => Err(LeaderRefusal::Recovering),
             Recovery::ToSync => Err(LeaderRefusal::Recovering),
-            Recovery::ToTell | Recovery::Done => Ok(leading),
+            Recovery::ToTell | Recovery::Reported | Recovery::Done => Ok(leading),
         }
     }
 

@@ -339,6 +339,23 @@ fn m20_who_was_elected_uncleanly_answers_nobody_before_its_log_is_durable() {
 }
 
 #[test]
+fn a_recovery_is_reported_again_if_another_change_overtook_the_report() {
+    let mut stage = Stage::new();
+    stage.least = 1;
+    for (partition_epoch, is_recovering) in [(1, true), (2, true), (3, false)] {
+        let state = Leadership {
+            is_recovering,
+            ..stage.state(0, 1, partition_epoch, &[0])
+        };
+        stage.nodes[0].replica.lead(&state, &mut stage.woken);
+        stage.sync(0);
+        assert_eq!(stage.proposes(0), is_recovering.then(|| vec![0]));
+        stage.nodes[0].replica.lead(&state, &mut stage.woken);
+        assert_eq!(stage.proposes(0), None, "once for each partition epoch");
+    }
+}
+
+#[test]
 fn an_epoch_in_which_nothing_was_written_does_not_take_the_records_of_an_older_one() {
     let mut stage = Stage::new();
     stage.elect(0, 4, ALL);
