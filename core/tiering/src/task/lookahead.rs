@@ -9,7 +9,7 @@ use bytes::Bytes;
 use model::Offset;
 use replication::TierLeader;
 use storage::{LogConfig, Tombstones};
-use wire::records::Entry;
+use wire::records::{Batch, Entry};
 
 use super::upload::{read, unreadable};
 use super::{Step, Task};
@@ -26,25 +26,30 @@ pub(super) struct Lookahead {
     next: Offset,
 }
 
-/// No replica can have removed the tombstone of a younger record.
-fn is_old(entry: &Entry, config: &LogConfig, now_ms: i64) -> bool {
-    now_ms.saturating_sub(entry.max_timestamp())
-        >= config.delete_retention_ms.max(config.min_compaction_lag_ms)
+/// Whether a cleaner may have removed it. `delete.retention.ms` sets no bound: it counts by the broker's clock, not the producer's.
+fn is_cleanable(entry: &Entry, config: &LogConfig, now_ms: i64) -> bool {
+    let lag_ms = config.min_compaction_lag_ms;
+    lag_ms == 0 || now_ms.saturating_sub(entry.max_timestamp()) >= lag_ms
+}
+
+/// Messages of older formats are converted, as by the cleaner. No cleaner gets past an entry that cannot be decoded.
+fn to_batch(entry: &Entry, config: &LogConfig) -> Option<Batch> {
+    match entry {
+        Entry::Batch(batch) => Some(batch.clone()),
+        Entry::Message(message) => message.to_batch(config.decompression_limit).ok(),
+    }
 }
 
 impl Lookahead {
     /// What is uploaded of an entry.
     pub(super) fn apply(&self, entry: &Entry, config: &LogConfig, now_ms: i64) -> Bytes {
-        match entry {
-            Entry::Batch(batch)
-                if is_old(entry, config, now_ms) && !batch.header().attributes.is_control() =>
-            {
-                // No cleaner gets past a batch that cannot be decoded.
-                let applied = self.tombstones.apply(batch, config);
-                applied.unwrap_or_else(|_| batch.bytes().clone())
-            }
-            _ => entry.bytes().clone(),
-        }
+        let batch = to_batch(entry, config)
+            .filter(|it| is_cleanable(entry, config, now_ms) && !it.header().attributes.is_control());
+        let changed = batch.and_then(|batch| {
+            let applied = self.tombstones.apply(&batch, config);
+            applied.ok().filter(|applied| applied != batch.bytes())
+        });
+        changed.unwrap_or_else(|| entry.bytes().clone())
     }
 
     /// Reads on towards `end`, and returns whether there is no more to note for now.
@@ -62,9 +67,8 @@ impl Lookahead {
                 return Ok(true);
             }
             for entry in entries {
-                if let Entry::Batch(batch) = &entry
-                    && !self.tombstones.note(batch, &leader.config).unwrap_or(false)
-                {
+                let batch = to_batch(&entry, &leader.config);
+                if !batch.is_some_and(|it| self.tombstones.note(&it, &leader.config).unwrap_or(false)) {
                     return Ok(true);
                 }
                 self.next = Offset(entry.last_offset().0 + 1);
@@ -105,8 +109,9 @@ impl Task {
         now_ms: i64,
     ) -> Result<bool, TierError> {
         let upload_end = upload.end;
-        let begins_old = |first: Vec<Entry>| first.iter().any(|it| is_old(it, &leader.config, now_ms));
-        if !self.needs_lookahead(leader, upload_end) || !begins_old(read(leader.log.reader(), &mut upload)?) {
+        // A cleaner stops at the first record that is too young.
+        let is_reached = |first: Vec<Entry>| first.iter().any(|it| is_cleanable(it, &leader.config, now_ms));
+        if !self.needs_lookahead(leader, upload_end) || !is_reached(read(leader.log.reader(), &mut upload)?) {
             self.lookahead = None;
             return Ok(true);
         }

@@ -234,6 +234,8 @@ fn a_missing_segment_of_a_compacted_log_is_not_taken_for_compaction() {
     for (shutdown, base) in [(Clean, 4), (Unclean, 4), (Unclean, 6)] {
         let mut config = config();
         config.cleanup.compact = true;
+        // Otherwise the lookahead would find the gap first.
+        config.min_compaction_lag_ms = 86_400_000;
         let leader = Leader::new(config, 9);
         let remove = |disk: &SimDisk| {
             let path = format!("/data/orders-0/{base:020}.log");

@@ -2,6 +2,7 @@
 
 use replication::Member;
 use storage::{CleanProgress, Cleaning, Disk as _};
+use wire::records::Batch;
 
 use super::*;
 
@@ -50,25 +51,36 @@ impl Leader {
 
 #[test]
 fn a_key_stays_deleted_if_the_next_leader_has_removed_its_tombstone() {
-    let bucket = Flaky::default();
-    with_a_deleted_key(compacted()).upload_one_segment(&bucket);
+    for producer_ahead_ms in [0, 60_000] {
+        let replica = |config| {
+            let mut leader = with_a_deleted_key(config);
+            leader.now_ms -= producer_ahead_ms;
+            leader
+        };
+        let bucket = Flaky::default();
+        replica(compacted()).upload_one_segment(&bucket);
 
-    let mut next = with_a_deleted_key(LogConfig {
-        tier: None,
-        ..compacted()
-    });
-    next.compact_locally();
-    next.compact_locally();
-    assert_eq!(next.consume(&bucket), [1, 2, 3, 5, 6, 7, 8]);
-    next.replica.set_log_config(Arc::new(compacted()));
-    next.elect(2, |_| {});
-    next.settle(&bucket);
-    assert_eq!(next.starts(), (0, 9));
-    assert_eq!(next.consume(&bucket), [1, 2, 3, 5, 6, 7, 8]);
+        let mut next = replica(LogConfig {
+            tier: None,
+            ..compacted()
+        });
+        next.compact_locally();
+        next.compact_locally();
+        assert_eq!(next.consume(&bucket), [1, 2, 3, 5, 6, 7, 8]);
+        next.replica.set_log_config(Arc::new(compacted()));
+        next.elect(2, |_| {});
+        next.settle(&bucket);
+        assert_eq!(next.starts(), (0, 9));
+        assert_eq!(
+            next.consume(&bucket),
+            [1, 2, 3, 5, 6, 7, 8],
+            "{producer_ahead_ms}"
+        );
+    }
 }
 
 #[test]
-fn a_value_is_uploaded_unless_it_is_old_and_the_topic_compacted() {
+fn a_deleted_value_is_uploaded_only_if_the_cleaner_may_not_remove_it() {
     let keeping = |delete_retention_ms, min_compaction_lag_ms| LogConfig {
         delete_retention_ms,
         min_compaction_lag_ms,
@@ -80,13 +92,49 @@ fn a_value_is_uploaded_unless_it_is_old_and_the_topic_compacted() {
     };
     for (config, records) in [
         (keeping(1, 0), 1),
-        (keeping(60_000, 0), 2),
+        (keeping(60_000, 0), 1),
+        (keeping(60_000, 5_000), 1),
         (keeping(1, 60_000), 2),
         (uncompacted, 2),
     ] {
         let uploaded = with_a_deleted_key(config).upload_one_segment(&Flaky::default());
         assert_eq!(uploaded, records);
     }
+}
+
+#[test]
+fn a_tombstone_of_an_old_message_format_keeps_its_value_out_of_the_bucket() {
+    // Format v0 from the CRC on: magic, attributes, key and value.
+    let value_of_k = (0x1fec_d70a_u32, &b"\0\0\0\0\0\x01k\0\0\0\x01v"[..]);
+    let value_of_a = (0xbe77_f46c, &b"\0\0\0\0\0\x01a\0\0\0\x01v"[..]);
+    let tombstone = (0x9082_04f6, &b"\0\0\0\0\0\x01k\xff\xff\xff\xff"[..]);
+    let message = |offset: i64, (crc, rest): (u32, &[u8])| {
+        let size = u32::try_from(4 + rest.len()).unwrap();
+        [
+            &offset.to_be_bytes()[..],
+            &size.to_be_bytes(),
+            &crc.to_be_bytes(),
+            rest,
+        ]
+        .concat()
+    };
+    let mut leader = damage::reopen(Leader::new(compacted(), 3), |disk| {
+        let path = |base: i64| PathBuf::from(format!("/data/orders-0/{base:020}.log"));
+        let first = [message(0, value_of_k), message(1, value_of_a)].concat();
+        disk.write(&path(0), &first).unwrap();
+        disk.write(&path(2), &message(2, tombstone)).unwrap();
+        for index in [0, 2].map(|base| path(base).with_extension("index")) {
+            disk.remove_file(&index).unwrap();
+        }
+    });
+    leader.elect_with_a_follower();
+    let bucket = Flaky::default();
+    while !matches!(leader.step(&bucket).unwrap().unwrap(), Done::Uploaded { .. }) {}
+    let (bytes, _) = ready(read_segment(&bucket, &dir(1), &bucket.manifest().segments()[0])).unwrap();
+    let (emptied, kept) = bytes.split_at(bytes.len() - message(1, value_of_a).len());
+    assert_eq!(kept, message(1, value_of_a));
+    let emptied = Batch::parse(&Bytes::copy_from_slice(emptied));
+    assert_eq!(emptied.map(|it| it.header().record_count), Ok(0));
 }
 
 #[test]
