@@ -31,6 +31,8 @@ const DELETE_DELAY_MS: i64 = 60_000;
 #[derive(Clone, Copy, PartialEq)]
 enum Fault {
     Fails,
+    /// Only deletions and listings fail.
+    FailsCleanup,
     LosesResponse,
     IgnoresConditions,
     RefusesConditions,
@@ -94,7 +96,10 @@ impl Bucket for Flaky {
         let failed = |failure| Err(BucketError::new(failure, &described, "injected"));
         Box::pin(std::future::ready(
             match (fault.map(|(_, fault)| fault), request) {
-                (Some(Fault::Fails), _) => failed(Failure::Unavailable),
+                (Some(Fault::Fails), _)
+                | (Some(Fault::FailsCleanup), Request::Delete(..) | Request::ListObjects(..)) => {
+                    failed(Failure::Unavailable)
+                }
                 (Some(Fault::LosesResponse), request @ (Request::Put(..) | Request::Swap(..))) => {
                     self.objects.apply(&request).and(failed(Failure::Unavailable))
                 }

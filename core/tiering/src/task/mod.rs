@@ -153,8 +153,8 @@ pub struct Task {
     compact_ms: i64,
     sweep_ms: i64,
     failures: u32,
-    /// Whether deletions, and sweeps, wait for uploads that succeed. After a timeout they are due again at once.
-    uploads_first: [bool; 2],
+    /// Whether the last deletion, and the last sweep, failed. Uploads and a running compaction then go first, until they fail too.
+    has_failed: [bool; 2],
     /// The last failure of the steps that uploads depend on, and of each of the others.
     errors: [Option<TierError>; 4],
 }
@@ -185,7 +185,7 @@ impl Task {
             compact_ms: 0,
             sweep_ms: i64::MAX,
             failures: 0,
-            uploads_first: [false; 2],
+            has_failed: [false; 2],
             errors: Default::default(),
         }
     }
@@ -289,15 +289,30 @@ impl Task {
         result
     }
 
+    /// Counts the backoff of failed deletions and sweeps from now. The host calls it after a failed step: one that timed out would
+    /// be due again at once, and starve compaction.
+    pub fn back_off_from(&mut self, now_ms: i64) {
+        let first_ms = now_ms.saturating_add(self.limits.interval_ms);
+        let second_ms = first_ms.saturating_add(self.limits.interval_ms / 2);
+        (self.garbage_ms, self.sweep_ms) = match self.has_failed {
+            [false, false] => return,
+            [true, false] => (first_ms, self.sweep_ms),
+            [false, true] => (self.garbage_ms, first_ms),
+            // They take turns.
+            [true, true] if self.garbage_ms <= self.sweep_ms => (first_ms, second_ms),
+            [true, true] => (second_ms, first_ms),
+        };
+    }
+
     /// A failed deletion or compaction holds up nothing else.
     fn finish(&mut self, step: &Step, error: Option<&TierError>, now_ms: i64, due_ms: i64) {
         let later_ms = now_ms.saturating_add(self.limits.interval_ms);
         let backoff_ms = now_ms.saturating_add((BACKOFF_MIN_MS << self.failures.min(16)).min(BACKOFF_MAX_MS));
-        let [before_deletion, before_sweep] = &mut self.uploads_first;
+        let [before_deletion, before_sweep] = &mut self.has_failed;
         match step {
             Step::DeleteGarbage => *before_deletion = error.is_some(),
             Step::Sweep => *before_sweep = error.is_some(),
-            _ if error.is_some() => self.uploads_first = [false; 2],
+            _ if error.is_some() => self.has_failed = [false; 2],
             _ => {}
         }
         let [essential, garbage, compaction, sweep] = &mut self.errors;

@@ -52,7 +52,8 @@ impl Task {
             return Some(once_synced(start, Step::Trim(start)));
         }
         let upload = self.next_upload(leader, now_ms);
-        let [may_delete, may_sweep] = self.uploads_first.map(|waits| !waits || upload.is_none());
+        let is_busy = upload.is_some() || self.is_compacting();
+        let [may_delete, may_sweep] = self.has_failed.map(|has_failed| !(has_failed && is_busy));
         if may_delete && now_ms >= self.garbage_ms && manifest.garbage.iter().any(|it| it.due_ms <= now_ms) {
             return Some(Step::DeleteGarbage);
         }

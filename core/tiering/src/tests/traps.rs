@@ -556,3 +556,69 @@ fn a_sweep_that_keeps_timing_out_does_not_starve_uploads() {
     }
     assert!(bucket.count("LIST") > 2 && bucket.manifest().offsets().end > Offset::ZERO);
 }
+
+/// A compacted log with new segments, whose deletions and first sweep are due.
+fn with_cleanup_due() -> (Flaky, Leader) {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(compacted(), 6));
+    (0..2).for_each(|_| assert_eq!(leader.work(&bucket), None));
+    leader.now_ms += 2 * DELETE_DELAY_MS;
+    leader.add(6);
+    (bucket, leader)
+}
+
+impl Leader {
+    /// Runs a step after a wait, and returns whether a compaction has reached the active segment. A failure takes a minute.
+    fn step_slowly(&mut self, bucket: &Flaky, wait_ms: i64) -> bool {
+        self.now_ms += wait_ms;
+        self.replica
+            .delete_old_segments(self.now_ms, &mut Vec::new())
+            .unwrap();
+        let done = self.step(bucket);
+        if matches!(done, Some(Err(_))) {
+            self.now_ms += 60_000;
+            self.task.back_off_from(self.now_ms);
+        }
+        done == Some(Ok(Done::Compacted(Offset(12))))
+    }
+}
+
+#[test]
+fn deletions_and_sweeps_that_keep_timing_out_starve_neither_compaction_nor_each_other() {
+    // The empty text matches both.
+    for (request, retried) in [
+        ("DELETE", "DELETE"),
+        ("LIST", "LIST"),
+        ("", "LIST"),
+        ("", "DELETE"),
+    ] {
+        let (bucket, mut leader) = with_cleanup_due();
+        bucket.set(Some((request, Fault::FailsCleanup)));
+        let compactions = (0..200).filter(|_| leader.step_slowly(&bucket, 1_000)).count();
+        assert!(
+            compactions == 1 && bucket.count(retried) > 3,
+            "{request} {retried}"
+        );
+        bucket.set(None);
+        leader.settle(&bucket);
+        let (manifest, dir) = (bucket.manifest(), dir(1));
+        let named = manifest.segments().iter().flat_map(|it| it.keys(&dir));
+        assert_eq!(
+            (leader.task.error(), bucket.pieces().len()),
+            (None, named.count())
+        );
+    }
+}
+
+// It holds the broker's permit.
+#[test]
+fn a_compaction_that_has_begun_ends_before_a_failed_deletion_is_retried() {
+    let (bucket, mut leader) = with_cleanup_due();
+    bucket.set(Some(("", Fault::FailsCleanup)));
+    assert!((0..100).any(|_| !leader.step_slowly(&bucket, 1_000) && leader.task.is_compacting()));
+    let before = bucket.count("DELETE");
+    // Each step waits for a thread for longer than the backoff.
+    (0..20)
+        .find(|_| !leader.step_slowly(&bucket, 60_000) && bucket.count("DELETE") > before)
+        .unwrap();
+    assert!(!leader.task.is_compacting());
+}

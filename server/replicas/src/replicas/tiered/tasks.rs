@@ -156,6 +156,7 @@ impl Tiered {
             };
             tier.state.lock().view = led.task.view().map(|view| (led.generation, view.clone()));
             if result.is_err() {
+                led.task.back_off_from(now_ms());
                 led.permits.failed(&mut *led.task, steady_ms());
             }
             // A failure that a change of leader explains is no news.
