@@ -292,16 +292,16 @@ impl Task {
     /// Counts the backoff of failed deletions and sweeps from now. The host calls it after a failed step: one that timed out would
     /// be due again at once, and starve compaction.
     pub fn back_off_from(&mut self, now_ms: i64) {
-        let first_ms = now_ms.saturating_add(self.limits.interval_ms);
-        let second_ms = first_ms.saturating_add(self.limits.interval_ms / 2);
-        (self.garbage_ms, self.sweep_ms) = match self.has_failed {
-            [false, false] => return,
-            [true, false] => (first_ms, self.sweep_ms),
-            [false, true] => (self.garbage_ms, first_ms),
-            // They take turns.
-            [true, true] if self.garbage_ms <= self.sweep_ms => (first_ms, second_ms),
-            [true, true] => (second_ms, first_ms),
-        };
+        let later_ms = now_ms.saturating_add(self.limits.interval_ms);
+        let [deletion_failed, sweep_failed] = self.has_failed;
+        // A deletion goes first when both are due, so a sweep that has failed before it keeps its turn.
+        let is_sweep_next = deletion_failed && self.sweep_ms < self.garbage_ms;
+        if sweep_failed && !is_sweep_next {
+            self.sweep_ms = later_ms;
+        }
+        if deletion_failed {
+            self.garbage_ms = later_ms;
+        }
     }
 
     /// A failed deletion or compaction holds up nothing else.

@@ -585,18 +585,19 @@ impl Leader {
 #[test]
 fn deletions_and_sweeps_that_keep_timing_out_starve_neither_compaction_nor_each_other() {
     // The empty text matches both.
-    for (request, retried) in [
+    let requests = [
         ("DELETE", "DELETE"),
         ("LIST", "LIST"),
         ("", "LIST"),
         ("", "DELETE"),
-    ] {
+    ];
+    for ((request, retried), wait_ms) in requests.into_iter().flat_map(|it| [(it, 1_000), (it, 25_000)]) {
         let (bucket, mut leader) = with_cleanup_due();
         bucket.set(Some((request, Fault::FailsCleanup)));
-        let compactions = (0..200).filter(|_| leader.step_slowly(&bucket, 1_000)).count();
+        let compactions = (0..200).filter(|_| leader.step_slowly(&bucket, wait_ms)).count();
         assert!(
             compactions == 1 && bucket.count(retried) > 3,
-            "{request} {retried}"
+            "{request} {retried} {wait_ms}"
         );
         bucket.set(None);
         leader.settle(&bucket);
