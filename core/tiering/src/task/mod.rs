@@ -155,6 +155,8 @@ pub struct Task {
     failures: u32,
     /// Whether the last deletion, and the last sweep, failed. Uploads and a running compaction then go first, until they fail too.
     has_failed: [bool; 2],
+    /// Whether a write has failed since the last sweep.
+    sweeps_twice: bool,
     /// The last failure of the steps that uploads depend on, and of each of the others.
     errors: [Option<TierError>; 4],
 }
@@ -186,6 +188,7 @@ impl Task {
             sweep_ms: i64::MAX,
             failures: 0,
             has_failed: [false; 2],
+            sweeps_twice: false,
             errors: Default::default(),
         }
     }
@@ -343,7 +346,8 @@ impl Task {
                 (Some(error.clone()), failed_ms, self.failures.saturating_add(1));
         }
         if error.is_some() && matches!(step, Step::Upload(_) | Step::Compact) {
-            (self.pass, self.lookahead, self.sweep_ms) = (None, None, self.sweep_ms.min(due_ms));
+            self.lookahead = None;
+            self.abandon_write(due_ms);
         }
         if matches!(error, Some(TierError::Damaged { .. })) {
             self.upload_ms = later_ms;
@@ -351,6 +355,11 @@ impl Task {
         if matches!(step, Step::Sync | Step::Adopt) {
             self.retry_ms = self.retry_ms.max(now_ms.saturating_add(BACKOFF_MIN_MS));
         }
+    }
+
+    /// A write that timed out may be applied when the store recovers, just after it has served the sweep's listing.
+    fn abandon_write(&mut self, due_ms: i64) {
+        (self.pass, self.sweep_ms, self.sweeps_twice) = (None, self.sweep_ms.min(due_ms), true);
     }
 
     fn set_manifest(&mut self, manifest: Manifest) {
@@ -481,7 +490,7 @@ impl Task {
             }
         };
         if let Err(error) = self.write_page(bucket, &mut manifest).await {
-            (self.pass, self.sweep_ms) = (None, self.sweep_ms.min(due_ms));
+            self.abandon_write(due_ms);
             return Err(error);
         }
         let swapped = self.swap(bucket, manifest).await;
@@ -553,7 +562,13 @@ impl Task {
         bucket
             .delete(orphans.iter().map(|(object, _)| dir.key(object)).collect())
             .await?;
-        self.sweep_ms = now_ms.saturating_add(self.limits.sweep_interval_ms);
+        let mut wait_ms = self.limits.sweep_interval_ms;
+        if std::mem::take(&mut self.sweeps_twice) {
+            // The extra interval is for a listing that waited for the store: `now_ms` is from before it.
+            let delay_ms = leader.config.file_delete_delay_ms;
+            wait_ms = wait_ms.min(delay_ms.saturating_add(self.limits.interval_ms));
+        }
+        self.sweep_ms = now_ms.saturating_add(wait_ms);
         Ok(Done::Swept(orphans.len()))
     }
 

@@ -62,6 +62,32 @@ fn failed_uploads_count_for_nothing_and_are_swept() {
     );
 }
 
+// A store that was paused serves the queued PUT and the sweep's LIST in any order.
+#[test]
+fn a_failed_write_that_is_applied_after_the_sweep_is_swept_within_minutes() {
+    for failing in ["PUT topics/orders.1/0/000", ".page"] {
+        let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 12));
+        bucket.set(Some((failing, Fault::Fails)));
+        assert!(leader.work(&bucket).is_some(), "{failing}");
+        let put = bucket.requests.lock().unwrap().last().unwrap().clone();
+        let key = put.strip_prefix("PUT ").unwrap().to_owned();
+
+        bucket.set(None);
+        leader.now_ms += DELETE_DELAY_MS;
+        assert!(matches!(leader.step(&bucket), Some(Ok(Done::Swept(_)))));
+        let late = Request::Put(key.clone(), Bytes::from_static(b"late"));
+        bucket.objects.apply(&late).unwrap();
+        leader.settle(&bucket);
+        assert!(!bucket.objects.keys().contains(&key), "{key}");
+
+        // Without a failure the next one is a day away.
+        let listings = bucket.count("LIST");
+        leader.settle(&bucket);
+        assert_eq!(bucket.count("LIST"), listings);
+        assert_eq!(leader.consume(&bucket), offsets(0..12));
+    }
+}
+
 /// KAFKA-16890, KAFKA-16511, KAFKA-15479, Redpanda 7502.
 #[test]
 fn a_leader_that_rolled_elsewhere_continues_at_the_end_and_an_overlap_does_not_parse() {
