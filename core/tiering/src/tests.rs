@@ -1,5 +1,6 @@
 //! A leader and its task on a simulated disk and a bucket in memory.
 
+mod clock;
 mod damage;
 mod tombstones;
 mod traps;
@@ -186,6 +187,31 @@ impl Leader {
         leader.elect(0, |_| {});
         leader.add(records);
         leader
+    }
+
+    fn read_replica() -> Leader {
+        let read_only = config().tier.map(|it| TierConfig {
+            mode: storage::TierMode::ReadReplica,
+            ..it
+        });
+        let mut replica = Leader::new(
+            LogConfig {
+                tier: read_only,
+                ..config()
+            },
+            0,
+        );
+        replica.task = Task::new(
+            Tier {
+                is_read_replica: true,
+                ..tier(1)
+            },
+            0,
+            LeaderEpoch(0),
+            LIMITS,
+            9,
+        );
+        replica
     }
 
     fn elect(&mut self, epoch: i32, edit: impl FnOnce(&mut Leadership)) {
@@ -551,27 +577,7 @@ fn a_load_larger_than_the_cache_does_not_block_it() {
 #[test]
 fn a_read_replica_follows_the_uploads_and_writes_nothing() {
     let (bucket, mut owner) = (Flaky::default(), Leader::new(config(), 4));
-    let read_only = config().tier.map(|it| TierConfig {
-        mode: storage::TierMode::ReadReplica,
-        ..it
-    });
-    let mut replica = Leader::new(
-        LogConfig {
-            tier: read_only,
-            ..config()
-        },
-        0,
-    );
-    replica.task = Task::new(
-        Tier {
-            is_read_replica: true,
-            ..tier(1)
-        },
-        0,
-        LeaderEpoch(0),
-        LIMITS,
-        9,
-    );
+    let mut replica = Leader::read_replica();
     for end in [4, 8] {
         owner.settle(&bucket);
         let writes = bucket.count("PUT") + bucket.count("DELETE");

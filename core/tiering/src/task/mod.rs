@@ -145,6 +145,8 @@ pub struct Task {
     staged: Option<RemoteSegment>,
     pass: Option<Box<Pass>>,
     lookahead: Option<Lookahead>,
+    /// The last reading of the wall clock.
+    clock_ms: i64,
     /// When each kind of work may run next.
     retry_ms: i64,
     upload_ms: i64,
@@ -180,6 +182,7 @@ impl Task {
             staged: None,
             pass: None,
             lookahead: None,
+            clock_ms: i64::MIN,
             retry_ms: 0,
             upload_ms: 0,
             poll_ms: 0,
@@ -271,6 +274,7 @@ impl Task {
         leader: &TierLeader,
         now_ms: i64,
     ) -> Result<Done, TierError> {
+        self.follow_clock(now_ms);
         let due_ms = now_ms.saturating_add(leader.config.file_delete_delay_ms);
         let result = match &step {
             Step::Load => self.load(bucket, leader, now_ms).await,
@@ -295,6 +299,7 @@ impl Task {
     /// Counts the backoff of failed deletions and sweeps from now. The host calls it after a failed step: one that timed out would
     /// be due again at once, and starve compaction.
     pub fn back_off_from(&mut self, now_ms: i64) {
+        self.follow_clock(now_ms);
         let later_ms = now_ms.saturating_add(self.limits.interval_ms);
         let [deletion_failed, sweep_failed] = self.has_failed;
         // A deletion goes first when both are due, so a sweep that has failed before it keeps its turn.

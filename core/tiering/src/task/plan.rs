@@ -20,7 +20,8 @@ impl Step {
 
 impl Task {
     /// What is to be done now, if anything.
-    pub fn next_step(&self, leader: &TierLeader, now_ms: i64) -> Option<Step> {
+    pub fn next_step(&mut self, leader: &TierLeader, now_ms: i64) -> Option<Step> {
+        self.follow_clock(now_ms);
         if now_ms < self.retry_ms {
             return None;
         }
@@ -35,6 +36,22 @@ impl Task {
             Access::Fenced(_) if matches => self.next_change(leader, now_ms),
             Access::Fenced(_) if leader.awaits_manifest => Some(Step::Adopt),
             Access::Fenced(_) => (!is_stale).then_some(Step::Halt),
+        }
+    }
+
+    /// Moves the timers back with the wall clock. Otherwise a backoff would last for as long as the clock had been ahead.
+    pub(super) fn follow_clock(&mut self, now_ms: i64) {
+        let last_ms = std::mem::replace(&mut self.clock_ms, now_ms);
+        let back_ms = last_ms.saturating_sub(now_ms).max(0);
+        for timer_ms in [
+            &mut self.retry_ms,
+            &mut self.upload_ms,
+            &mut self.poll_ms,
+            &mut self.garbage_ms,
+            &mut self.compact_ms,
+            &mut self.sweep_ms,
+        ] {
+            *timer_ms = timer_ms.saturating_sub(back_ms);
         }
     }
 
