@@ -94,6 +94,12 @@ impl Context<'_> {
     ) -> Option<MetadataRecord> {
         let directory = replica.directory;
         let before = partition.directory_of(broker.id)?;
+        // A registration from before KIP-858 lists no directories, and none of them has failed.
+        let is_online = directory != DIRECTORY_LOST
+            && (broker.log_dirs.is_empty() || broker.log_dirs.contains(&directory));
+        if is_online && !self.names_directories() {
+            return None;
+        }
         // A replica that is lost is made anew from a leader. Where no other could be that, its place stays known: it may work
         // again there.
         let takes_over =
@@ -112,7 +118,7 @@ impl Context<'_> {
         for (_, place) in held.filter(|(replica, _)| **replica == broker.id) {
             *place = directory;
         }
-        if !broker.log_dirs.contains(&directory) {
+        if !is_online {
             change.target.isr.retain(|member| *member != broker.id);
         }
         change.decide().map(MetadataRecord::from)

@@ -163,7 +163,7 @@ impl Context<'_> {
         self.check_features(features)
     }
 
-    fn names_directories(&self) -> bool {
+    pub(crate) fn names_directories(&self) -> bool {
         let level = self.image.features.metadata_version();
         level.is_none_or(|level| level >= DIRECTORY_ASSIGNMENT)
     }

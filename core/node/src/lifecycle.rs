@@ -294,7 +294,8 @@ impl Lifecycle {
                 Some(recorded) => {
                     recorded != *dir && !unregistered.iter().any(|it| [recorded, *dir].contains(it))
                 }
-                None => true,
+                // The partition is newer than this image.
+                None => registered.contains(dir),
             }
         });
         if misplaced.is_empty() {
@@ -357,7 +358,8 @@ mod tests {
     use metadata::image::METADATA_VERSION;
     use metadata::{Delta, MetadataRecord};
     use wire::internal::metadata_log::{
-        FeatureLevelRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord, TopicRecord,
+        FeatureLevelRecord, PartitionChangeRecord, PartitionRecord, RegisterBrokerRecord, RemoveTopicRecord,
+        TopicRecord,
     };
 
     use super::*;
@@ -495,6 +497,23 @@ mod tests {
             image.apply(&change.into(), &mut Delta::default()).unwrap();
             let command = lifecycle().assign_dirs(0, &image, &Broker(Intent::Serve, other));
             assert_eq!(command == Command::AssignDirs(vec![(KEY, other)]), is_reported);
+        }
+    }
+
+    // The replica is created from a later image than the one that the lifecycle has read.
+    #[test]
+    fn a_new_partition_is_reported_only_in_a_registered_directory() {
+        let cases = [
+            (DIRECTORY_ASSIGNMENT - 1, Vec::new(), false),
+            (DIRECTORY_ASSIGNMENT, vec![Uuid([8; 16])], false),
+            (DIRECTORY_ASSIGNMENT, vec![DIR], true),
+        ];
+        for (level, registered, is_reported) in cases {
+            let mut image = image(level, registered);
+            let absent = RemoveTopicRecord { topic_id: KEY.0 };
+            image.apply(&absent.into(), &mut Delta::default()).unwrap();
+            let command = lifecycle().assign_dirs(0, &image, &Broker(Intent::Serve, DIR));
+            assert_eq!(command == Command::AssignDirs(vec![(KEY, DIR)]), is_reported);
         }
     }
 

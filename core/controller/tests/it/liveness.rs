@@ -2,7 +2,8 @@
 //!
 //! A test that begins with `without` names a way to lose records: it fails when the rule against it is taken out.
 
-use super::stage::check;
+use super::Cluster;
+use super::stage::{check, check_in};
 
 #[test]
 fn a_broker_serves_once_it_has_acted_on_its_own_registration() {
@@ -344,6 +345,27 @@ heartbeat 2 stop-now
     may stop
     broker 2 is fenced
     t: nobody leads, eligible 2, led last 2
+",
+    );
+}
+
+#[test]
+fn a_directory_is_not_taken_for_failed_while_its_broker_has_registered_none() {
+    check_in(
+        Cluster::of_release(Some("3.6"), 2),
+        "\
+topic t 1,2
+    t: 1 leads, in sync 1 2
+place 1 t 1
+    noted
+level metadata.version 19 up
+    set
+place 1 t 1
+    noted
+    t: 1 leads, in sync 1 2
+lose 1 t
+    noted
+    t: 2 leads, in sync 2
 ",
     );
 }

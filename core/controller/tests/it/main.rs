@@ -72,7 +72,11 @@ impl Cluster {
 
     /// A cluster of brokers 1 to `count`, each with one log directory, all serving.
     pub(crate) fn of(count: i32) -> Cluster {
-        let mut cluster = Cluster::empty();
+        Cluster::of_release(None, count)
+    }
+
+    pub(crate) fn of_release(release: Option<&str>, count: i32) -> Cluster {
+        let mut cluster = Cluster::formatted(release);
         for id in 1..=count {
             let epoch = cluster.register(id, Ended::Whole);
             cluster.start(id, epoch);

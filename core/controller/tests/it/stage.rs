@@ -36,8 +36,12 @@ use super::{Cluster, directory, registration};
 
 /// Runs a script against a cluster of brokers 1 to `brokers`.
 pub(crate) fn check(brokers: i32, script: &str) {
+    check_in(Cluster::of(brokers), script);
+}
+
+pub(crate) fn check_in(cluster: Cluster, script: &str) {
     let mut stage = Stage {
-        cluster: Cluster::of(brokers),
+        cluster,
         now_ms: 0,
         former: BTreeMap::new(),
         output: Vec::new(),
