@@ -8,10 +8,12 @@ use std::fmt;
 use std::str::FromStr;
 
 use model::{ErrorCode, Uuid};
+use wire::Request;
 use wire::messages::add_raft_voter::{AddRaftVoterRequest, Listener};
 use wire::messages::remove_raft_voter::RemoveRaftVoterRequest;
 use wire::messages::unregister_controller::UnregisterControllerRequest;
 
+use super::quorum::question;
 use super::{CreateMode, FeatureChange};
 use crate::client::Client;
 use crate::error::{BrokerError, ClientError};
@@ -78,7 +80,7 @@ impl Client {
             listeners: endpoints.iter().map(listener).collect(),
             ack_when_committed: true,
         };
-        self.administer(&format!("adding controller {id}"), &request, |response| {
+        self.change_voters(&format!("adding controller {id}"), &request, |response| {
             BrokerError::check(response.error_code, response.error_message.as_deref())
         })
         .await
@@ -91,8 +93,29 @@ impl Client {
             voter_id: id,
             voter_directory_id: directory_id,
         };
-        self.administer(&format!("removing controller {id}"), &request, |response| {
+        self.change_voters(&format!("removing controller {id}"), &request, |response| {
             BrokerError::check(response.error_code, response.error_message.as_deref())
+        })
+        .await
+    }
+
+    async fn change_voters<R: Request>(
+        &self,
+        what: &str,
+        request: &R,
+        read: impl Fn(R::Response) -> Result<(), BrokerError>,
+    ) -> Result<(), ClientError> {
+        self.retry(what, || async {
+            let (connection, timeout) = (self.to_controller().await?, self.config().request_timeout);
+            let result = read(connection.call(request, timeout).await?);
+            if result
+                .as_ref()
+                .is_err_and(|it| it.code == ErrorCode::NotLeaderOrFollower)
+            {
+                // A Kafka broker keeps forwarding to a former leader that returns this error, unless it is for DescribeQuorum.
+                let _ = connection.call(&question(), timeout).await;
+            }
+            result.map_err(|error| ClientError::broker(what, error))
         })
         .await
     }

@@ -1,6 +1,6 @@
 //! Administration while a broker has died that the cluster still lists.
 
-use model::ErrorCode;
+use model::{ErrorCode, Uuid};
 use wire::ApiKey;
 
 use crate::fake_broker::{FakeBroker, Fault};
@@ -26,6 +26,17 @@ async fn another_broker_passes_on_what_a_dead_one_was_named_for() {
     let broker = FakeBroker::start(1).await;
     broker.state().answers_with_a_dead_broker = usize::MAX;
     broker.client().unregister_broker(9).await.unwrap();
+}
+
+#[tokio::test]
+async fn voters_are_changed_through_a_broker_that_forwards_to_a_former_quorum_leader() {
+    let broker = FakeBroker::start(1).await;
+    let client = broker.client();
+    broker.state().forwarding_error = ErrorCode::NotLeaderOrFollower.code();
+    client.remove_raft_voter(3, Uuid([3; 16])).await.unwrap();
+    broker.state().forwarding_error = ErrorCode::NotLeaderOrFollower.code();
+    client.add_raft_voter(3, Uuid([3; 16]), &[]).await.unwrap();
+    assert_eq!(broker.state().seen[&ApiKey::DescribeQuorum], 2);
 }
 
 #[tokio::test]

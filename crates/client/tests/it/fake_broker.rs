@@ -16,8 +16,10 @@ use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnPartitionResult, AddPartitionsToTxnRequest, AddPartitionsToTxnResponse,
     AddPartitionsToTxnTopicResult,
 };
+use wire::messages::add_raft_voter::{AddRaftVoterRequest, AddRaftVoterResponse};
 use wire::messages::api_versions::{ApiVersion, ApiVersionsRequest, ApiVersionsResponse};
 use wire::messages::describe_log_dirs::{DescribeLogDirsRequest, DescribeLogDirsResponse};
+use wire::messages::describe_quorum::{DescribeQuorumRequest, DescribeQuorumResponse};
 use wire::messages::describe_transactions::{
     DescribeTransactionsRequest, DescribeTransactionsResponse, TransactionState,
 };
@@ -47,6 +49,7 @@ use wire::messages::offset_fetch::{
 use wire::messages::produce::{
     PartitionProduceResponse, ProduceRequest, ProduceResponse, TopicProduceResponse,
 };
+use wire::messages::remove_raft_voter::{RemoveRaftVoterRequest, RemoveRaftVoterResponse};
 use wire::messages::sasl_handshake::{SaslHandshakeRequest, SaslHandshakeResponse};
 use wire::messages::share_fetch::{ShareFetchRequest, ShareFetchResponse};
 use wire::messages::share_group_heartbeat::{
@@ -118,6 +121,8 @@ pub(crate) struct State {
     pub(crate) committed_epoch: Option<i32>,
     /// What the next SyncGroup returns, whatever the leader assigns.
     pub(crate) stale_assignment: Option<Bytes>,
+    /// The error of voter changes until a DescribeQuorum, as in a Kafka broker that forwards to a former quorum leader.
+    pub(crate) forwarding_error: i16,
 }
 
 pub(crate) struct FakeBroker {
@@ -281,6 +286,18 @@ fn answer(
         ),
         ApiKey::UnregisterBroker => reply!(UnregisterBrokerRequest, |_, _, _| {
             UnregisterBrokerResponse::default()
+        }),
+        ApiKey::AddRaftVoter => reply!(AddRaftVoterRequest, |state, _, _| AddRaftVoterResponse {
+            error_code: state.forwarding_error,
+            ..AddRaftVoterResponse::default()
+        }),
+        ApiKey::RemoveRaftVoter => reply!(RemoveRaftVoterRequest, |state, _, _| RemoveRaftVoterResponse {
+            error_code: state.forwarding_error,
+            ..RemoveRaftVoterResponse::default()
+        }),
+        ApiKey::DescribeQuorum => reply!(DescribeQuorumRequest, |state, _, _| {
+            state.forwarding_error = 0;
+            DescribeQuorumResponse::default()
         }),
         ApiKey::SaslHandshake => reply!(SaslHandshakeRequest, |_, _, _| SaslHandshakeResponse {
             error_code: ErrorCode::IllegalSaslState.code(),
