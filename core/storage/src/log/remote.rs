@@ -274,7 +274,7 @@ impl Log {
         let (Some(tier), active) = (&self.config.tier, self.active()) else {
             return false;
         };
-        let is_late = || now_ms.saturating_sub(active.created_ms()) >= tier.upload_interval_ms;
+        let is_late = || active.active_for_ms(now_ms) >= tier.upload_interval_ms;
         let limits = (tier.local_retention_ms, tier.local_retention_bytes);
         let is_past_retention = || self.count_beyond(limits, now_ms, high_watermark) == self.segment_count();
         let is_deleted = self.view.log_start_offset >= self.view.log_end_offset;

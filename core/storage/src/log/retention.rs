@@ -228,7 +228,7 @@ impl Log {
         let active = self.active();
         self.config.is_compacted_locally()
             && active.size() > 0
-            && now_ms.saturating_sub(active.created_ms()) > self.config.max_compaction_lag_ms
+            && active.active_for_ms(now_ms) > self.config.max_compaction_lag_ms
     }
 
     /// How many of the oldest segments may go.
@@ -308,11 +308,17 @@ impl Log {
     /// sync would then succeed for what is lost (rule 109). The log knows of them until they are gone.
     pub fn take_deleted(&mut self, now_ms: i64) -> Option<DeletedSegments> {
         self.retired.retain(|retired| !retired.segment.is_removed());
+        // The clock may have been set back.
+        let latest_ms = now_ms.saturating_add(self.config.file_delete_delay_ms);
+        for retired in &mut self.retired {
+            retired.due_ms = retired.due_ms.min(latest_ms);
+        }
         let durability = &self.durability;
-        let due = self.retired.partition_point(|retired| {
+        let due = self.retired.iter().take_while(|retired| {
             let is_known = || durability.has_snapshot_from(retired.end);
             retired.due_ms <= now_ms && (durability.is_durable(retired.after_change) || is_known())
         });
+        let due = due.count();
         if due == 0 {
             return None;
         }

@@ -2,6 +2,7 @@
 
 mod ages;
 mod aside;
+mod clock;
 mod cutting;
 mod damage;
 mod deferred;

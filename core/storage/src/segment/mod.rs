@@ -217,6 +217,11 @@ impl Segment {
         self.read().active.as_ref().map_or(0, |active| active.created_ms)
     }
 
+    /// How far the clock is from that time. It counts in both directions, so that a clock that was set back delays no roll for long.
+    pub(crate) fn active_for_ms(&self, now_ms: i64) -> i64 {
+        now_ms.saturating_sub(self.created_ms()).saturating_abs()
+    }
+
     /// Whether the log has no offsets between its base and `next`, and never had: see [`is_leap`].
     pub(crate) fn leaps_to(&self, next: Offset) -> bool {
         is_leap(self.base_offset(), next) && self.size() == 0
