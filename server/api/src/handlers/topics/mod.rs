@@ -12,7 +12,7 @@ pub(crate) mod quota;
 use std::collections::BTreeMap;
 
 use ::metadata::Image;
-use ::metadata::image::{Broker, DIRECTORY_MIGRATING, DIRECTORY_UNASSIGNED, Partition};
+use ::metadata::image::{Broker, Partition};
 use model::{BrokerId, ErrorCode};
 use wire::Str;
 
@@ -76,18 +76,63 @@ impl View<'_> {
 
     /// The replicas that cannot serve: their broker or their directory is not there.
     fn offline_replicas(&self, partition: &Partition) -> Vec<i32> {
-        let is_online = |id: BrokerId| {
-            self.broker(id)
-                .is_some_and(|broker| match partition.directory_of(id) {
-                    None | Some(DIRECTORY_MIGRATING | DIRECTORY_UNASSIGNED) => true,
-                    Some(directory) => broker.log_dirs.contains(&directory),
-                })
-        };
+        let is_online = |id: BrokerId| self.broker(id).is_some_and(|it| it.has_directory_of(partition));
         partition
             .replicas
             .iter()
             .filter(|id| !is_online(**id))
             .map(|id| id.0)
             .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use ::metadata::{Delta, MetadataRecord};
+    use model::Uuid;
+    use wire::internal::metadata_log::{BrokerEndpoint, PartitionRecord, RegisterBrokerRecord, TopicRecord};
+
+    use super::*;
+
+    #[test]
+    fn a_replica_is_offline_only_if_its_broker_has_registered_other_directories() {
+        let (topic_id, own, other) = (Uuid([1; 16]), Uuid([7; 16]), Uuid([8; 16]));
+        for (log_dirs, offline) in [(vec![], vec![]), (vec![own], vec![]), (vec![other], vec![1])] {
+            let broker = RegisterBrokerRecord {
+                broker_id: 1,
+                end_points: vec![BrokerEndpoint {
+                    name: "PLAINTEXT".into(),
+                    ..BrokerEndpoint::default()
+                }],
+                fenced: false,
+                log_dirs,
+                ..RegisterBrokerRecord::default()
+            };
+            let name = "t".into();
+            let partition = PartitionRecord {
+                partition_id: 0,
+                topic_id,
+                replicas: vec![1],
+                isr: vec![1],
+                leader: 1,
+                directories: vec![own],
+                ..PartitionRecord::default()
+            };
+            let records: [MetadataRecord; 3] = [
+                broker.into(),
+                TopicRecord { name, topic_id }.into(),
+                partition.into(),
+            ];
+            let mut image = Image::default();
+            for record in &records {
+                image.apply(record, &mut Delta::default()).unwrap();
+            }
+            let view = View {
+                image: &image,
+                listener: "PLAINTEXT",
+            };
+            let (.., partition) = image.topics.partitions().next().unwrap();
+            assert_eq!(view.offline_replicas(partition), offline);
+        }
     }
 }
