@@ -287,24 +287,38 @@ fn answer(
         ApiKey::UnregisterBroker => reply!(UnregisterBrokerRequest, |_, _, _| {
             UnregisterBrokerResponse::default()
         }),
-        ApiKey::AddRaftVoter => reply!(AddRaftVoterRequest, |state, _, _| AddRaftVoterResponse {
-            error_code: state.forwarding_error,
-            ..AddRaftVoterResponse::default()
-        }),
-        ApiKey::RemoveRaftVoter => reply!(RemoveRaftVoterRequest, |state, _, _| RemoveRaftVoterResponse {
-            error_code: state.forwarding_error,
-            ..RemoveRaftVoterResponse::default()
-        }),
-        ApiKey::DescribeQuorum => reply!(DescribeQuorumRequest, |state, _, _| {
-            state.forwarding_error = 0;
-            DescribeQuorumResponse::default()
-        }),
         ApiKey::SaslHandshake => reply!(SaslHandshakeRequest, |_, _, _| SaslHandshakeResponse {
             error_code: ErrorCode::IllegalSaslState.code(),
             mechanisms: Vec::new(),
         }),
-        other => panic!("{} is not served here", other.name()),
+        other => forward(state, header, other),
     })
+}
+
+/// The requests for the quorum leader.
+fn forward(state: &mut State, header: &RequestHeader, api: ApiKey) -> Writer {
+    let (version, error_code) = (header.request_api_version, state.forwarding_error);
+    match api {
+        ApiKey::AddRaftVoter => {
+            let response = AddRaftVoterResponse {
+                error_code,
+                ..AddRaftVoterResponse::default()
+            };
+            encode::<AddRaftVoterRequest>(header, version, &response)
+        }
+        ApiKey::RemoveRaftVoter => {
+            let response = RemoveRaftVoterResponse {
+                error_code,
+                ..RemoveRaftVoterResponse::default()
+            };
+            encode::<RemoveRaftVoterRequest>(header, version, &response)
+        }
+        ApiKey::DescribeQuorum => {
+            state.forwarding_error = 0;
+            encode::<DescribeQuorumRequest>(header, version, &DescribeQuorumResponse::default())
+        }
+        other => panic!("{} is not served here", other.name()),
+    }
 }
 
 /// Never responds to a request that adds partition 0, and has no records of the others.
