@@ -124,6 +124,12 @@ class Side:
         found = self.call("DescribeGroups", 5, {"groups": [group]})["groups"][0]
         return found["group_state"] == "Empty" and not found["protocol_type"] and not self.call("OffsetFetch", 7, {"group_id": group, "topics": None})["topics"]
 
+    def has_deleted_maximum(self, topic: str, index: int) -> bool:
+        """Whether ListOffsets names a record below the log start as the one with the largest timestamp."""
+        asked = [{"replica_id": -1, "topics": [{"name": topic, "partitions": [{"partition_index": index, "current_leader_epoch": -1, "timestamp": t}]}]} for t in (-3, -2)]
+        maximum, start = (self.call("ListOffsets", 7, body)["topics"][0]["partitions"][0]["offset"] for body in asked)
+        return 0 <= maximum < start
+
     def settle(self):
         """Waits until the broker has acted on all that is decided. It shows a change before it acts on it, and the next one after."""
         asked = {"components": [{"entity_type": "client-id", "match_type": 0, "match": "beacon"}], "strict": True}
@@ -457,6 +463,8 @@ def main():
             if not isinstance(groups, str):
                 # What is known of hollow groups must not excuse the others.
                 body[GROUP_FIELDS[api]] = hollow
+        if api == "ListOffsets" and (deleted := [t | {"partitions": [x]} for t in body["topics"] for x in t["partitions"] if x["timestamp"] == -3 and sides[0].has_deleted_maximum(t["name"], x["partition_index"])]):
+            called, body["topics"] = "ListOffsets of a deleted record", deleted[:1]
         answers, bodies = [], [side.bind(body) for side in sides]
         for side, body in zip(sides, bodies):
             begun = time.monotonic()
