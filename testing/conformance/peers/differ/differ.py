@@ -77,7 +77,8 @@ class Mark:
 
 
 class Side:
-    def __init__(self, address):
+    def __init__(self, address, is_reference=False):
+        self.is_reference = is_reference
         self.host, port, sasl_port = address.rsplit(":", 2)
         self.port, self.sasl_port, self.link = int(port), int(sasl_port), None
         self.ids, self.members, self.beacon = {}, {}, 1e9
@@ -436,7 +437,7 @@ def main():
     p.add_argument("--requests", type=int, default=10000), p.add_argument("--seed", type=int, default=1), p.add_argument("--api", nargs="*"), p.add_argument("--show", metavar="REGEX", help="print the requests it is found in, with both answers"), p.add_argument("--slow", action="store_true", help="say where the time went")
     o = p.parse_args()
     known = [line.rstrip("\n").split("\t") for line in open(o.known) if line.strip() and line[0] != "#"] if o.known else []
-    sides = [Side(o.reference), Side(o.tested)]
+    sides = [Side(o.reference, is_reference=True), Side(o.tested)]
     served = [{k["api_key"]: (k["min_version"], k["max_version"]) for k in s.call("ApiVersions", 2, {})["api_keys"]} for s in sides]
     for side in sides:
         # The coordinators take a moment at first.

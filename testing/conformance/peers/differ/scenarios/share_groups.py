@@ -1,5 +1,6 @@
 """Share groups of one member each. A share session reads one partition, since Kafka rotates the order of several."""
 
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -11,6 +12,7 @@ UNKNOWN_MEMBER_ID, FENCED_MEMBER_EPOCH, SESSION_NOT_FOUND, INVALID_SESSION_EPOCH
 GROUP_RESOURCE = 32
 MEMBER = "member-0"
 ACCEPT, RELEASE, REJECT, RENEW = 1, 2, 3, 4
+RELEASE_SECONDS = 0.5
 
 
 class ShareGroups(Scenario):
@@ -143,6 +145,9 @@ class ShareGroups(Scenario):
 
     def after_ShareAcknowledge(self, side: Side, body: Body, response: Body) -> None:
         state, epoch = self.state[side], body["share_session_epoch"]
+        if epoch == -1 and state.get("held") and side.is_reference:
+            # Kafka responds before it has released the records of a closed session, and no request shows when it has.
+            time.sleep(RELEASE_SECONDS)
         if response["error_code"] in (SESSION_NOT_FOUND, INVALID_SESSION_EPOCH) or epoch == -1:
             state.update(session=0, held=set())
         elif response["error_code"] == 0:
