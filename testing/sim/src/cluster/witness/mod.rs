@@ -47,6 +47,8 @@ struct Committed {
     said_in: LeaderEpoch,
     /// Where the log of that leader began then.
     log_start: usize,
+    /// An unclean election has replaced it with a record that the new leader no longer has locally.
+    is_replaced: bool,
 }
 
 /// What was seen of a replica last.
@@ -201,8 +203,18 @@ impl Witness {
                 stored: Stored::FORGOTTEN,
                 said_in: LeaderEpoch::NONE,
                 log_start: start,
+                is_replaced: false,
             };
             committed.resize(start + kept.count(), forgotten);
+            let log = replica.log();
+            for (at, it) in committed.iter_mut().enumerate().take(start) {
+                it.is_replaced = match log.epoch_of(offset(at)) {
+                    Some(epoch) => epoch != it.stored.epoch,
+                    None => log
+                        .epoch_of(offset(start))
+                        .is_some_and(|later| later < it.stored.epoch),
+                };
+            }
             self.changes += 1;
         }
         true
@@ -379,6 +391,7 @@ impl Witness {
                     stored: record,
                     said_in: now.deposed.unwrap_or(epoch),
                     log_start: index(log.earliest_offset()),
+                    is_replaced: false,
                 });
                 self.changes += 1;
             }
@@ -533,7 +546,7 @@ impl Witness {
         let mut topics = BTreeMap::new();
         for (key, committed) in &self.committed {
             let mut last: BTreeMap<u64, (u64, usize)> = BTreeMap::new();
-            for (at, it) in committed.iter().enumerate() {
+            for (at, it) in committed.iter().enumerate().filter(|(_, it)| !it.is_replaced) {
                 let (Some(number), log_start) = (it.stored.number(), it.log_start) else {
                     continue;
                 };
