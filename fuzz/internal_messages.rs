@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use wire::Message;
 use wire::internal::{consumer_groups, consumer_protocol, metadata_log, offsets, principal, raft, remote_log};
-use wire::internal::{share_groups, share_state, snapshot, streams, streams_groups, transactions};
+use wire::internal::{share_groups, share_state, snapshot, streams, streams_groups, tiered, transactions};
 
 /// What can be read of a message in a version is written again, and read to the same message.
 type RoundTrip = fn(Bytes, i16);
@@ -75,5 +75,6 @@ pub const MESSAGES: &[(&str, RoundTrip)] = messages! {
         StreamsGroupTargetAssignmentMemberValue, StreamsGroupCurrentMemberAssignmentKey,
         StreamsGroupCurrentMemberAssignmentValue, StreamsGroupTopologyKey, StreamsGroupTopologyValue
     };
+    tiered::{TierManifest, TierPage, TierIndex, TierTopic, TierBackup};
     transactions::{TransactionLogKey, TransactionLogValue};
 };
