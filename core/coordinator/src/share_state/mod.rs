@@ -4,6 +4,7 @@
 //! Two epochs fence: that of the state, which the group sets, and that of the partition's leader.
 
 mod batches;
+mod fence;
 mod record;
 mod rules;
 mod shard;

@@ -14,10 +14,6 @@ const ANY_EPOCH: i32 = -1;
 /// Of a request that does not say where its group's log ended: one of Apache Kafka.
 const NO_END: i64 = -1;
 
-/// No request is under way for longer. After this one that seems late is one of a group whose log has lost its end, or was made
-/// anew: it must not be refused for ever.
-const LATE_MAX_MS: i64 = 600_000;
-
 /// What the records of a share partition come to.
 #[derive(Clone, Debug)]
 pub(super) struct Kept {
@@ -74,9 +70,8 @@ impl Kept {
     }
 
     /// Whether a request was made before the one that began this state.
-    fn has_overtaken(&self, group_log_end: i64, wall_ms: i64) -> bool {
+    fn has_overtaken(&self, group_log_end: i64) -> bool {
         (0..self.sum.group_log_end).contains(&group_log_end)
-            && wall_ms.saturating_sub(self.sum.created_ms) < LATE_MAX_MS
     }
 
     fn judge_leader(&self, leader_epoch: i32) -> Result<(), ShareStateError> {
@@ -187,24 +182,26 @@ impl Kept {
     }
 }
 
-/// The record that a request calls for, if any.
+/// The record that a request calls for, if any. With `is_fencing`, a request that the state has overtaken is rejected.
 pub(super) fn decide(
     kept: Option<&Kept>,
+    is_fencing: bool,
     request: &StateRequest,
     config: &ShareConfig,
     wall_ms: i64,
 ) -> Result<Option<StateEntry>, ShareStateError> {
-    decide_as_of(NO_END, kept, request, config, wall_ms)
+    decide_as_of(NO_END, kept, is_fencing, request, config, wall_ms)
 }
 
 fn decide_as_of(
     group_log_end: i64,
     kept: Option<&Kept>,
+    is_fencing: bool,
     request: &StateRequest,
     config: &ShareConfig,
     wall_ms: i64,
 ) -> Result<Option<StateEntry>, ShareStateError> {
-    if kept.is_some_and(|kept| kept.has_overtaken(group_log_end, wall_ms)) {
+    if is_fencing && kept.is_some_and(|kept| kept.has_overtaken(group_log_end)) {
         return Err(ShareStateError::FencedState);
     }
     let snapshot = |mut state: Arc<ShareState>, group_log_end, in_use| {
@@ -221,7 +218,9 @@ fn decide_as_of(
     };
     let known = kept.ok_or(ShareStateError::NotInitialized);
     let update = match *request {
-        StateRequest::AsOf(end, ref request) => return decide_as_of(end, kept, request, config, wall_ms),
+        StateRequest::AsOf(end, ref request) => {
+            return decide_as_of(end, kept, is_fencing, request, config, wall_ms);
+        }
         StateRequest::Summary => None,
         StateRequest::Delete => return Ok(kept.map(|_| StateEntry::Tombstone)),
         StateRequest::Initialize {

@@ -11,6 +11,7 @@ use bytes::Bytes;
 use model::Uuid;
 use wire::records::{Batch, RecordError};
 
+use super::fence::Fences;
 use super::rules::{Kept, decide};
 use super::{
     ShareAnswer, ShareConfig, ShareKey, ShareRecord, ShareState, ShareStateError, StateBatch, StateEntry,
@@ -47,6 +48,7 @@ pub struct ShareShard<T> {
     flights: WriteQueue<Flight<T>>,
     /// The last flight of each share partition that has any.
     under_way: BTreeMap<ShareKey, u64>,
+    fences: Fences,
     /// The offset after the last record that is committed.
     end_offset: i64,
     next_upkeep: Option<i64>,
@@ -129,7 +131,8 @@ impl<T> ShareShard<T> {
             return Err(ShareStateError::UnknownPartition);
         }
         let newest = self.newest(key);
-        let Some(entry) = decide(newest, request, &self.config, now.wall_ms)? else {
+        let is_fencing = newest.is_some_and(|kept| self.fences.holds(now, key, kept));
+        let Some(entry) = decide(newest, is_fencing, request, &self.config, now.wall_ms)? else {
             return Ok(None);
         };
         let becomes = Kept::after(newest, &entry);
@@ -239,7 +242,8 @@ impl<T> ShareShard<T> {
             .known
             .keys()
             .filter_map(|key| Some((key, self.newest(key)?)))
-            .filter(|(_, kept)| kept.sum.written_ms <= cold_ms)
+            // A snapshot from before the clock was set back would otherwise delay pruning by that much.
+            .filter(|(_, kept)| kept.sum.written_ms <= cold_ms || kept.sum.written_ms > now.wall_ms)
             .map(|(key, kept)| (key.clone(), kept.rewritten(now.wall_ms)))
             .collect();
         let depart = |(key, entry): (ShareKey, StateEntry)| {
@@ -262,6 +266,7 @@ impl<T> Machine<T> for ShareShard<T> {
             known: BTreeMap::new(),
             flights: WriteQueue::new(),
             under_way: BTreeMap::new(),
+            fences: Fences::default(),
             end_offset: 0,
             next_upkeep: None,
             held_bytes: 0,
@@ -298,6 +303,8 @@ impl<T> Machine<T> for ShareShard<T> {
         }
         if self.next_upkeep.is_some_and(|at| at <= now.steady_ms) {
             self.next_upkeep = Some(now.after(self.config.cold_interval_ms));
+            self.fences
+                .observe(now, self.known.iter().map(|(key, (kept, _))| (key, kept)));
             // Those that went while nobody coordinated, or whose tombstones the log did not take.
             let catalog = self.config.catalog.clone();
             step.writes = self.forget_topics(now, |topic| catalog.name(topic).is_none());

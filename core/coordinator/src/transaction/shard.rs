@@ -40,6 +40,8 @@ pub struct TransactionShard<T> {
     under_way: BTreeSet<Arc<str>>,
     parked: Parked<T>,
     next_check: Option<i64>,
+    /// A timeout from the first check that saw each open transaction. It applies if the wall clock is set back.
+    steady_deadlines: BTreeMap<Arc<str>, i64>,
     /// The weight of what is known and of what is under way.
     held_bytes: usize,
     others_bytes: usize,
@@ -279,6 +281,12 @@ impl<T> TransactionShard<T> {
 
     /// Takes a committed record in.
     fn apply(&mut self, TransactionRecord { id, transaction }: TransactionRecord) {
+        if transaction
+            .as_ref()
+            .is_none_or(|it| it.state != TransactionState::Ongoing)
+        {
+            self.steady_deadlines.remove(&id);
+        }
         let before = match transaction {
             Some(transaction) => {
                 self.held_bytes += weight(&id, &transaction);
@@ -353,13 +361,16 @@ impl<T> TransactionShard<T> {
             if self.under_way.contains(id) {
                 continue;
             }
-            let timeout_ms = i64::from(transaction.timeout_ms);
             match transaction.state {
-                TransactionState::Ongoing
-                    if transaction.started_ms.saturating_add(timeout_ms) < now.wall_ms =>
-                {
-                    step.events.push(TransactionEvent::TimedOut(Arc::clone(id)));
-                    due.push((Arc::clone(id), Some(transaction.fenced(cluster, now.wall_ms))));
+                TransactionState::Ongoing => {
+                    let timeout_ms = transaction.timeout_ms;
+                    let wall_deadline = transaction.started_ms.saturating_add(timeout_ms.into());
+                    let steady_deadline = self.steady_deadlines.entry(Arc::clone(id));
+                    let steady_deadline = *steady_deadline.or_insert(now.after(timeout_ms));
+                    if wall_deadline < now.wall_ms || steady_deadline < now.steady_ms {
+                        step.events.push(TransactionEvent::TimedOut(Arc::clone(id)));
+                        due.push((Arc::clone(id), Some(transaction.fenced(cluster, now.wall_ms))));
+                    }
                 }
                 TransactionState::Empty
                 | TransactionState::CompleteCommit
@@ -396,6 +407,7 @@ impl<T> Machine<T> for TransactionShard<T> {
             under_way: BTreeSet::new(),
             parked: Parked::new(),
             next_check: None,
+            steady_deadlines: BTreeMap::new(),
             held_bytes: 0,
             others_bytes: 0,
             has_told_full: false,

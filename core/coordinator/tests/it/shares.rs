@@ -646,6 +646,39 @@ fn a_group_whose_log_was_made_anew_is_not_taken_for_late_for_ever() {
 }
 
 #[test]
+fn the_fence_against_late_requests_expires_after_the_clock_is_set_back() {
+    let (_, mut states, _) = stage();
+    states.now.wall_ms += 86_400_000;
+    ask(&mut states, 0, &StateRequest::AsOf(900, begin(2, 0).into())).unwrap();
+    states.now.wall_ms -= 86_400_000;
+    let deletion = StateRequest::AsOf(5, StateRequest::Delete.into());
+    // The ten minutes count from the first upkeep after the correction.
+    for _ in 0..2 {
+        states.pass(300_000);
+        assert_eq!(ask(&mut states, 0, &deletion), Err(ShareStateError::FencedState));
+    }
+    states.pass(300_000);
+    ask(&mut states, 0, &deletion).unwrap();
+}
+
+#[test]
+fn a_clock_that_is_briefly_set_back_lifts_no_fence() {
+    let (_, mut states, _) = stage();
+    states.now.wall_ms += 86_400_000;
+    // Together they take longer than one fence.
+    for state_epoch in 2..5 {
+        let beginning = StateRequest::AsOf(900 + i64::from(state_epoch), begin(state_epoch, 0).into());
+        ask(&mut states, 0, &beginning).unwrap();
+        states.now.wall_ms -= 3_600_000;
+        states.pass(200_000);
+        states.now.wall_ms += 3_600_000;
+        states.pass(200_000);
+        let deletion = StateRequest::AsOf(5, StateRequest::Delete.into());
+        assert_eq!(ask(&mut states, 0, &deletion), Err(ShareStateError::FencedState));
+    }
+}
+
+#[test]
 fn offsets_that_nobody_has_read_from_are_altered_again_in_the_same_epoch() {
     let (_, mut states, _) = stage();
     ask(&mut states, 0, &begin(2, 8)).unwrap();
@@ -697,6 +730,24 @@ fn a_share_partition_at_rest_is_written_anew_so_that_the_log_can_be_pruned() {
     states.start_offset = 10;
     states.fail_over(0);
     assert_eq!(ask(&mut states, 0, &StateRequest::Summary), resting);
+}
+
+#[test]
+fn cold_snapshots_are_rewritten_after_the_clock_is_set_back() {
+    let (_, mut states, _) = stage();
+    states.now.wall_ms += 86_400_000;
+    ask(&mut states, 0, &begin(2, 7)).unwrap();
+    states.now.wall_ms -= 86_400_000;
+    ask(&mut states, 1, &begin(2, 0)).unwrap();
+    for offset in 0..8 {
+        ask(&mut states, 1, &acknowledge(2, 0, 0, offset)).unwrap();
+    }
+    let end_offset = states.end_offset();
+    for _ in 0..3 {
+        states.pass(20_000);
+        states.flush();
+    }
+    assert!(states.shard.first_needed_offset() >= end_offset);
 }
 
 #[test]

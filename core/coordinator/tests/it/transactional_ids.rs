@@ -345,6 +345,44 @@ fn a_transaction_that_takes_too_long_is_aborted_and_its_producer_shut_out() {
     assert_eq!(desk.init(Some((101, 0))), Ok((101, 1)));
 }
 
+#[test]
+fn a_transaction_times_out_after_the_clock_is_set_back() {
+    for fails_over in [false, true] {
+        let mut desk = Desk::new();
+        desk.now.wall_ms = 86_400_000;
+        let own = desk.init(None).unwrap();
+        desk.add(own, 0, V2).unwrap();
+        desk.now.wall_ms = 0;
+        if fails_over {
+            desk = Desk::on(desk.log);
+        }
+        // The timeout counts from the first check after the correction.
+        desk.pass(10_000);
+        desk.add(own, 1, V2).unwrap();
+        desk.pass(60_000);
+        assert_eq!(desk.state(), TransactionState::Ongoing);
+        desk.pass(10_000);
+        assert_eq!(desk.state(), TransactionState::PrepareAbort);
+    }
+}
+
+#[test]
+fn a_clock_that_is_briefly_set_back_aborts_no_transaction() {
+    let mut desk = Desk::new();
+    desk.now.wall_ms = 86_400_000;
+    let mut own = desk.init(None).unwrap();
+    // Together they take longer than one timeout.
+    for _ in 0..3 {
+        desk.add(own, 0, V2).unwrap();
+        desk.now.wall_ms -= 3_600_000;
+        desk.pass(20_000);
+        desk.now.wall_ms += 3_600_000;
+        desk.pass(20_000);
+        own = desk.end(own, true, V2).unwrap();
+        desk.mark();
+    }
+}
+
 /// KAFKA-20357.
 #[test]
 fn a_retried_init_gets_the_same_epoch_from_the_next_coordinator() {
