@@ -432,7 +432,16 @@ impl JournalContent {
         if let Some(mut file) = before {
             file.reader.expected = Some(newest.before);
             entries = file.entries()?;
-            // A round that could not be written may have left some that count for nothing.
+            // A failed write leaves at most one round of the newest turn's numbers. A second one proves that the first was durable.
+            let is_later_round =
+                |head: &JournalHead| head.in_round == InRound::First && head.sequence > newest.first;
+            if entries.iter().any(|(head, _)| is_later_round(head)) {
+                damage.push(format!(
+                    "{} has entries that are newer than its header",
+                    file.name
+                ));
+                is_in_part = true;
+            }
             entries.retain(|(head, _)| head.sequence < newest.first);
             let next = entries
                 .last()

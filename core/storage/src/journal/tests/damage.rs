@@ -139,6 +139,44 @@ fn files_that_changed_places_are_read_as_before() {
 }
 
 #[test]
+fn swapped_headers_are_reported() {
+    for rounds in [2, 3, 5, 8] {
+        let world = with_rounds(rounds);
+        let [mut a, mut b] = [0, 1].map(|index| content(&world, index));
+        a[..PAGE as usize].swap_with_slice(&mut b[..PAGE as usize]);
+        replace(&world, 0, &a);
+        replace(&world, 1, &b);
+        let content = world.content();
+        assert!(content.is_in_part() && !content.damage().is_empty(), "{rounds}");
+    }
+}
+
+#[test]
+fn a_failed_round_at_the_end_of_a_file_is_no_damage() {
+    let mut world = with_rounds(2);
+    append(&mut world.log, "2");
+    let mut round = world.round();
+    round.push((
+        JournalKey {
+            topic_id: model::Uuid([9; 16]),
+            ..round[0].0.clone()
+        },
+        round[0].1.clone(),
+    ));
+    world.disk.set_faults(SimFaults {
+        sync_errors: 1_000_000,
+        ..SimFaults::default()
+    });
+    assert!(world.journal.write(&round).is_err());
+    world.disk.set_faults(SimFaults::default());
+    world.journal.seal();
+    world.write(&["3"]);
+    assert_eq!(JournalReader::open(&world.disk, &file(0)).unwrap().count(), 4);
+    assert_eq!(world.content().damage(), [""; 0]);
+    assert_eq!(world.bases(), [0, 1, 2]);
+}
+
+#[test]
 fn the_end_of_a_file_that_another_follows_is_missed() {
     let world = with_rounds(5);
     overwrite(&world, 0, 2 * PAGE as usize..4 * PAGE as usize, 0);
