@@ -358,7 +358,11 @@ fn read_damaged(seed: u64, script: &mut Script<'_>) {
             continue;
         }
         let range = |position: u64, size: u64| position as usize..(position + size) as usize;
-        let is_intact = |file: usize, range: std::ops::Range<usize>| before[file].get(range.clone()) == after[file].get(range);
+        // At any page of its file, since a write can be misdirected.
+        let is_intact = |file: usize, range: std::ops::Range<usize>| {
+            let mut pages = (PAGE as usize..after[file].len()).step_by(PAGE as usize);
+            pages.any(|page| after[file][page..].starts_with(&before[file][range.clone()]))
+        };
         let lost = known.iter().rfind(|(.., head)| head.key == *key && head.base_offset <= end);
         let lost = lost.map_or(0, |(.., head)| head.sequence);
         let is_proven = known.iter().any(|(file, position, size, head)| {

@@ -28,8 +28,8 @@
 //!   writes what is cut. A topic made anew under its old name has another id.
 //! - The files are removed only when all that they hold is durable in the segments: after a clean end before that is
 //!   noted, after a crash before anybody is served. That they say nothing any more is durable before the first one goes.
-//! - Nothing written later tells of the very last round: damage to it looks like a round that was cut. The checkpoint of
-//!   the high watermarks tells whose records are missing, but for those of the last seconds.
+//! - Only a later round proves that a round was durable. Damage to the last one, or to all from some round on, looks like
+//!   a crash at that point. The high watermark checkpoint then shows whose records are missing, but for the last seconds.
 //!
 //! A failed sync or write is final for the directory, as elsewhere (rule 109), but for want of space: then the round is
 //! synced file by file, and its place is written again.

@@ -134,12 +134,11 @@ impl JournalReader {
         }))
     }
 
-    /// The first entry of a round at a page, if by its number the round can be a later one: between it and what was read
-    /// last, there is room for those that are missing.
+    /// The first entry of a round at a page, if its number is later than expected by at most what a file can hold.
     fn later_round_at(&self, page: u64) -> io::Result<Option<JournalEntry>> {
         if let Some(expected) = self.expected {
             // Not read whole for nothing: what a client wrote may look like the start of many an entry.
-            let missing_max = (page - self.position) / FIXED as u64;
+            let missing_max = self.end / FIXED as u64;
             let mut start = [0; FIXED];
             let length = FIXED.min(usize::try_from(self.end - page).unwrap_or(FIXED));
             let start = start.get_mut(..length).unwrap_or_default();
@@ -153,13 +152,20 @@ impl JournalReader {
         Ok(found.filter(|entry| entry.head.in_round == InRound::First))
     }
 
-    /// Where nothing follows: a later round, should there be one.
+    /// Where nothing follows: a later round, should there be one. One that leaves no room for the missing entries is
+    /// misplaced, and only proves the damage.
     fn behind_damage(&mut self) -> io::Result<Option<JournalEntry>> {
-        let mut page = pages(self.position + 1);
+        let mut page = pages(self.position);
         while page < self.end {
             if let Some(entry) = self.later_round_at(page)? {
                 self.damage.get_or_insert(self.position);
-                return Ok(Some(entry));
+                let room = (page - self.position) / FIXED as u64;
+                if self
+                    .expected
+                    .is_none_or(|it| entry.head.sequence <= it.saturating_add(room))
+                {
+                    return Ok(Some(entry));
+                }
             }
             page += PAGE;
         }
@@ -427,11 +433,12 @@ impl JournalContent {
         let is_unmarked = |file: &Option<File>| file.as_ref().is_none_or(|it| it.fault(&newest).is_some());
         let mut is_in_part = !matches!(noted, Noted::Mark(_)) && files.iter().any(is_unmarked);
         let [before, last] = in_turns(files, &newest, &mut damage)?;
-        let mut entries = Vec::new();
+        let (mut entries, mut was_written) = (Vec::new(), false);
         is_in_part |= last.is_none() || before.is_none() && newest.before < newest.first;
         if let Some(mut file) = before {
             file.reader.expected = Some(newest.before);
             entries = file.entries()?;
+            was_written = !entries.is_empty() || file.reader.damage.is_some();
             // A failed write leaves at most one round of the newest turn's numbers. A second one proves that the first was durable.
             let is_later_round =
                 |head: &JournalHead| head.in_round == InRound::First && head.sequence > newest.first;
@@ -460,10 +467,11 @@ impl JournalContent {
             // Where only its start is damaged, the first entry is there.
             let is_cut = file.reader.end < newest.bytes || found.is_empty();
             is_in_part |= file.reader.damage.is_some() || is_cut && file.fault(&newest).is_some();
+            was_written |= !found.is_empty() || file.reader.damage.is_some();
             entries.extend(found);
         }
         // A crash while the journal was made leaves some of the files, and nothing in them.
-        if noted != Noted::Nothing || newest.turn > 1 || !entries.is_empty() {
+        if noted != Noted::Nothing || newest.turn > 1 || was_written {
             self.is_in_part |= is_in_part;
             self.damage.extend(damage);
         }

@@ -347,11 +347,17 @@ fn what_a_client_wrote_to_look_like_an_entry_is_none() {
 fn an_entry_behind_damage_has_a_number_that_there_was_room_for() {
     let first = ENTROPY >> 2;
     let room = (PAGE + PAGE - 164) / entry::FIXED as u64;
-    for (missing, is_found) in [(1, true), (room - 1, true), (2 * room, false)] {
+    let in_a_file = (PAGE + BYTES) / entry::FIXED as u64;
+    for (missing, is_found, is_reported) in [
+        (1, true, true),
+        (room - 1, true, true),
+        (2 * room, false, true),
+        (in_a_file + 1, false, false),
+    ] {
         let world = with_a_stranger_behind(&forged((first + 1 + missing, InRound::First), b"later"));
         world.disk.flip_bit(&file(0), 2 * PAGE + 70, 3).unwrap();
         assert_eq!(world.bases().len(), 1 + usize::from(is_found), "{missing}");
-        assert_eq!(world.content().damage().is_empty(), !is_found, "{missing}");
+        assert_eq!(world.content().damage().is_empty(), !is_reported, "{missing}");
     }
 }
 

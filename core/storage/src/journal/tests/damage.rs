@@ -152,6 +152,42 @@ fn swapped_headers_are_reported() {
 }
 
 #[test]
+fn a_round_that_was_written_over_the_one_before_is_reported() {
+    let world = with_rounds(2);
+    let (mut bytes, page) = (content(&world, 0), PAGE as usize);
+    bytes.copy_within(2 * page..3 * page, page);
+    bytes[2 * page..3 * page].fill(0);
+    replace(&world, 0, &bytes);
+    assert_eq!(
+        world.content().damage(),
+        ["gracchus-journal-a is corrupt at byte 4096"]
+    );
+}
+
+#[test]
+fn a_turn_whose_marks_are_both_lost_is_reported() {
+    // Turn 2 has one round and two, and its marks are in the third sector.
+    for rounds in [4, 5] {
+        let world = with_rounds(rounds);
+        overwrite(&world, 1, 1024..1536, 0);
+        let mut note = world.disk.read(&dir().join(NOTE)).unwrap();
+        note[1024..1536].fill(0);
+        world.disk.replace(&dir().join(NOTE), &note).unwrap();
+        assert!(world.content().is_in_part(), "{rounds}");
+    }
+}
+
+#[test]
+fn entries_without_a_header_and_the_small_file_are_not_taken_for_an_unfinished_creation() {
+    let world = with_rounds(1);
+    // 6e90ad78 writes no witness.
+    witness::remove(&world.disk, dir()).unwrap();
+    world.disk.remove_file(&dir().join(NOTE)).unwrap();
+    overwrite(&world, 0, 0..PAGE as usize, 0);
+    assert!(world.content().is_in_part());
+}
+
+#[test]
 fn a_failed_round_at_the_end_of_a_file_is_no_damage() {
     let mut world = with_rounds(2);
     append(&mut world.log, "2");
