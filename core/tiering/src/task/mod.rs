@@ -157,7 +157,7 @@ pub struct Task {
     failures: u32,
     /// Whether the last deletion, and the last sweep, failed. Uploads and a running compaction then go first, until they fail too.
     has_failed: [bool; 2],
-    /// Whether a write has failed since the last sweep.
+    /// Whether a write that was abandoned since the last sweep, by this task or its predecessor, may still be applied.
     sweeps_twice: bool,
     /// The last failure of the steps that uploads depend on, and of each of the others.
     errors: [Option<TierError>; 4],
@@ -441,6 +441,8 @@ impl Task {
     }
 
     async fn fence(&mut self, bucket: &dyn Bucket, due_ms: i64) -> Result<Done, TierError> {
+        // The store may still apply a write of the task that wrote this manifest.
+        self.sweeps_twice |= self.view.manifest.counter > 0;
         self.swap(bucket, self.view.manifest.clone()).await?;
         // An earlier leader, or a swap that failed, may have left objects behind.
         self.sweep_ms = self.sweep_ms.min(due_ms);

@@ -88,6 +88,31 @@ fn a_failed_write_that_is_applied_after_the_sweep_is_swept_within_minutes() {
     }
 }
 
+#[test]
+fn an_upload_of_the_previous_leader_that_is_applied_after_the_sweep_is_swept_within_minutes() {
+    let (bucket, mut leader) = (Flaky::default(), Leader::new(config(), 4));
+    bucket.set(Some(("PUT topics/orders.1/0/000", Fault::Fails)));
+    assert!(leader.work(&bucket).is_some());
+    let put = bucket.requests.lock().unwrap().last().unwrap().clone();
+    let key = put.strip_prefix("PUT ").unwrap().to_owned();
+
+    bucket.set(None);
+    leader.elect(1, |_| {});
+    assert_eq!(leader.work(&bucket), None);
+    leader.now_ms += DELETE_DELAY_MS;
+    let steps: Vec<_> = std::iter::from_fn(|| leader.step(&bucket)).collect();
+    assert!(steps.iter().any(|it| matches!(it, Ok(Done::Swept(_)))));
+    let late = Request::Put(key.clone(), Bytes::from_static(b"late"));
+    bucket.objects.apply(&late).unwrap();
+    leader.settle(&bucket);
+    assert!(!bucket.objects.keys().contains(&key), "{key}");
+
+    let listings = bucket.count("LIST");
+    leader.settle(&bucket);
+    assert_eq!(bucket.count("LIST"), listings);
+    assert_eq!(leader.consume(&bucket), offsets(0..4));
+}
+
 /// KAFKA-16890, KAFKA-16511, KAFKA-15479, Redpanda 7502.
 #[test]
 fn a_leader_that_rolled_elsewhere_continues_at_the_end_and_an_overlap_does_not_parse() {
