@@ -7,12 +7,17 @@ use std::time::Duration;
 
 use broker::Broker;
 use broker::config::NodeConfig;
+use model::CLUSTER_METADATA;
 use tempfile::TempDir;
 use testkit::wait_until;
 use wire::messages::alter_client_quotas::{
     AlterClientQuotasRequest, AlterClientQuotasRequestEntryData, EntityData, OpData,
 };
 use wire::messages::describe_client_quotas::DescribeClientQuotasRequest;
+use wire::messages::describe_quorum::{
+    DescribeQuorumRequest, DescribeQuorumRequestPartitionData, DescribeQuorumRequestTopicData,
+};
+use wire::messages::unregister_controller::UnregisterControllerRequest;
 use zookeeper_client::{Acl, Acls, Client, CreateMode, Permission};
 
 use crate::compaction::fetch;
@@ -178,6 +183,28 @@ fn nodes_meet_in_zookeeper_and_one_without_a_log_takes_over_from_there() {
     let said = server.refusal("1", &first.dir().join("new"), "/kafka");
     assert!(said.contains("gracchus import zookeeper"), "{said}");
     assert_eq!(server.children("/kafka"), ["brokers"]);
+}
+
+// A controller becomes active before its registration is committed.
+#[test]
+fn describe_quorum_has_the_listeners_of_an_active_controller_that_is_not_registered() {
+    let Some(server) = Server::start() else { return };
+    let [mut first, second] = ["1", "2"].map(|id| server.node(id));
+    let unregister = UnregisterControllerRequest { controller_id: 2 };
+    wait_until(|| first.connect().call(0, &unregister).error_code == 0);
+    first.stop();
+
+    let request = DescribeQuorumRequest {
+        topics: vec![DescribeQuorumRequestTopicData {
+            topic_name: CLUSTER_METADATA.into(),
+            partitions: vec![DescribeQuorumRequestPartitionData { partition_index: 0 }],
+        }],
+        ..DescribeQuorumRequest::default()
+    };
+    let response = second.connect().call(2, &request);
+    assert_eq!(response.topics[0].partitions[0].leader_id, 2);
+    let leader = response.nodes.iter().find(|it| it.node_id == 2).unwrap();
+    assert_eq!(leader.listeners[0].port, second.address_of("CONTROLLER").port());
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use metadata::Image;
 use model::acl::Operation;
 use model::{BrokerId, CLUSTER_METADATA, ErrorCode};
-use quorum::raft::{ENSEMBLE, ReplicaProgress, VoterSet};
+use quorum::raft::{self, ENSEMBLE, ReplicaProgress, VoterSet};
 use quorum_controller::QuorumController;
 use wire::Str;
 use wire::messages::describe_quorum::{
@@ -113,10 +113,11 @@ fn describe(node: &QuorumController) -> Response {
                 .map(state)
                 .partition(|it| it.replica_id == partition.leader_id);
             (partition.current_voters, partition.observers) = (voters, observers);
-            nodes = all
-                .iter()
-                .filter_map(|it| registered(node.image(), it.replica.id))
-                .collect();
+            // The leader's registration may not be committed yet.
+            let others = all.iter().map(|it| it.replica.id);
+            let others = others.filter(|id| id.0 != partition.leader_id);
+            nodes.extend(raft.leader().map(quorum_node));
+            nodes.extend(others.filter_map(|id| registered(node.image(), id)));
         }
         Some((voters, observers)) => {
             partition.current_voters = voters.iter().map(state).collect();
@@ -154,11 +155,14 @@ fn state(progress: &ReplicaProgress) -> ReplicaState {
 
 fn nodes(voters: &VoterSet) -> Vec<QuorumNode> {
     let voters = voters.0.iter().filter(|voter| voter.key != ENSEMBLE);
-    let voters = voters.map(|voter| QuorumNode {
-        node_id: voter.key.id.0,
-        listeners: voter.node.endpoints.to_vec(),
-    });
-    voters.collect()
+    voters.map(|voter| quorum_node(&voter.node)).collect()
+}
+
+fn quorum_node(node: &raft::Node) -> QuorumNode {
+    QuorumNode {
+        node_id: node.id.0,
+        listeners: node.endpoints.to_vec(),
+    }
 }
 
 fn registered(image: &Image, id: BrokerId) -> Option<QuorumNode> {
