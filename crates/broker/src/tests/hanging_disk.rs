@@ -1,4 +1,4 @@
-//! For tests: a broker on the real disk, whose syncs and writes below a path can be made to hang.
+//! For tests: a broker on the real disk, whose syncs, writes and reads can be made to hang.
 
 use std::io::{self, IoSlice};
 use std::ops::Range;
@@ -6,6 +6,7 @@ use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread::JoinHandle;
 
 use broker_api::dispatch::{Node, now_ms};
 use broker_config::NodeConfig;
@@ -16,6 +17,7 @@ use tempfile::TempDir;
 use testkit::{Client, wait_until};
 use wire::FileSource;
 use wire::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
+use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use wire::messages::produce::{PartitionProduceData, ProduceRequest, TopicProduceData};
 
 use crate::Broker;
@@ -23,6 +25,7 @@ use crate::Broker;
 /// A broker with the log directories `a` and, if asked for, `b`.
 pub(crate) struct HangingBroker {
     broker: Option<Broker>,
+    stopping: Option<JoinHandle<()>>,
     disk: HangingDisk,
     pub(crate) dir: TempDir,
 }
@@ -44,7 +47,12 @@ impl HangingBroker {
         let shared: Arc<dyn Disk> = Arc::new(disk.clone());
         format(&shared, &config, &options, now_ms()).unwrap();
         let broker = Some(Broker::start_on(shared, config).unwrap());
-        HangingBroker { broker, disk, dir }
+        HangingBroker {
+            broker,
+            stopping: None,
+            disk,
+            dir,
+        }
     }
 
     pub(crate) fn node(&self) -> &Node {
@@ -92,16 +100,43 @@ impl HangingBroker {
 
     /// Blocks the network thread of `client` in an append to `t`. Syncs go on until [`HangingBroker::hang`].
     pub(crate) fn block_network_thread(&self, client: &mut Client) {
-        *self.disk.0.blocks_appends.lock() = true;
+        self.disk.0.appends.close();
         // Too large to be deferred to the syncer.
         let batch = broker_replicas::fixture::batch(&[0; 512 * 1024]);
         client.send(9, &produce_request(batch));
-        wait_until(|| self.disk.0.is_append_blocked.load(Ordering::Relaxed));
+        self.disk.0.appends.wait_for_thread();
+    }
+
+    /// Blocks the network thread of `client` while it sends records of `t`, where it holds no lock.
+    pub(crate) fn block_network_thread_in_fetch(&self, client: &mut Client) {
+        let batch = broker_replicas::fixture::batch(&[0; 512 * 1024]);
+        let response = client.call(9, &produce_request(batch));
+        assert_eq!(response.responses[0].partition_responses[0].error_code, 0);
+        self.disk.0.sends.close();
+        let request = FetchRequest {
+            topics: vec![FetchTopic {
+                topic: "t".into(),
+                partitions: vec![FetchPartition {
+                    partition_max_bytes: 1 << 20,
+                    ..FetchPartition::default()
+                }],
+                ..FetchTopic::default()
+            }],
+            ..FetchRequest::default()
+        };
+        client.send(12, &request);
+        self.disk.0.sends.wait_for_thread();
+    }
+
+    /// Starts a shutdown, which cannot finish while the disk hangs.
+    pub(crate) fn begin_stop(&mut self) {
+        let broker = self.broker.take().unwrap();
+        self.stopping = Some(std::thread::spawn(move || broker.stop()));
     }
 
     pub(crate) fn release(&self) {
-        *self.disk.0.blocks_appends.lock() = false;
-        self.disk.0.appends_released.notify_all();
+        self.disk.0.appends.open();
+        self.disk.0.sends.open();
         *self.disk.0.below.lock() = None;
         self.disk.0.released.notify_all();
     }
@@ -112,6 +147,9 @@ impl Drop for HangingBroker {
         self.release();
         if let Some(broker) = self.broker.take() {
             broker.stop();
+        }
+        if let Some(stopping) = self.stopping.take() {
+            stopping.join().unwrap();
         }
     }
 }
@@ -137,9 +175,39 @@ pub(crate) fn produce_request(batch: bytes::Bytes) -> ProduceRequest {
 struct Hang {
     below: Mutex<Option<PathBuf>>,
     released: Condvar,
-    blocks_appends: Mutex<bool>,
-    appends_released: Condvar,
-    is_append_blocked: AtomicBool,
+    appends: Gate,
+    sends: Gate,
+}
+
+/// Blocks network threads while it is closed.
+#[derive(Debug, Default)]
+struct Gate {
+    is_closed: Mutex<bool>,
+    opened: Condvar,
+    has_blocked: AtomicBool,
+}
+
+impl Gate {
+    fn close(&self) {
+        *self.is_closed.lock() = true;
+    }
+
+    fn open(&self) {
+        *self.is_closed.lock() = false;
+        self.opened.notify_all();
+    }
+
+    fn pass(&self) {
+        if (std::thread::current().name()).is_some_and(|name| name.starts_with("network-")) {
+            let mut is_closed = self.is_closed.lock();
+            self.has_blocked.store(*is_closed, Ordering::Relaxed);
+            self.opened.wait_while(&mut is_closed, |it| *it);
+        }
+    }
+
+    fn wait_for_thread(&self) {
+        wait_until(|| self.has_blocked.load(Ordering::Relaxed));
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -203,6 +271,7 @@ impl Disk for HangingDisk {
 
 impl FileSource for HangingFile {
     fn descriptor(&self) -> Option<BorrowedFd<'_>> {
+        self.hang.sends.pass();
         self.file.descriptor()
     }
     fn read_exact_at(&self, buffer: &mut [u8], position: u64) -> io::Result<()> {
@@ -217,11 +286,7 @@ impl DiskFile for HangingFile {
         self.file.sync_data()
     }
     fn write_all_at(&self, slices: &[IoSlice<'_>], position: u64) -> io::Result<()> {
-        if (std::thread::current().name()).is_some_and(|name| name.starts_with("network-")) {
-            let mut blocks = self.hang.blocks_appends.lock();
-            self.hang.is_append_blocked.store(*blocks, Ordering::Relaxed);
-            self.hang.appends_released.wait_while(&mut blocks, |it| *it);
-        }
+        self.hang.appends.pass();
         self.file.write_all_at(slices, position)
     }
     fn read_at(&self, buffer: &mut [u8], position: u64) -> io::Result<usize> {

@@ -88,13 +88,44 @@ fn new_clients_are_rejected_while_a_blocked_thread_has_all_permitted_connections
     clients.iter_mut().for_each(testkit::Client::assert_closed);
 }
 
-/// Returns the controller, the broker, and a producer whose append to the broker's directory `b` is blocked.
-fn block_append_in_second_directory() -> (HangingBroker, HangingBroker, testkit::Client) {
+#[test]
+fn clients_of_a_blocked_network_thread_are_disconnected_if_the_disk_hangs_during_shutdown() {
+    let (_controller, mut broker) = cluster_with(&["a"], &ONE_THREAD);
+    broker.create_topic(&[2, 1]);
+    let (address, mut idle) = (broker.address_of("PLAINTEXT"), broker.connect());
+    broker.block_network_thread_in_fetch(&mut broker.connect());
+    broker.begin_stop();
+    wait_until(|| std::net::TcpStream::connect(address).is_err());
+    broker.hang("a");
+    idle.assert_closed();
+}
+
+/// Returns the controller, and a broker that has `t` in its directory `b`.
+fn cluster_with_second_directory() -> (HangingBroker, HangingBroker) {
     let (controller, broker) = cluster_with(&["a", "b"], &ONE_THREAD);
     for (topic, dir) in [("u", "a"), ("t", "b")] {
         broker.create_named(topic, &[2, 1]);
         wait_until(|| broker.dir.path().join(format!("{dir}/{topic}-0")).exists());
     }
+    (controller, broker)
+}
+
+#[test]
+fn a_broker_withdraws_if_a_fetch_stays_blocked_in_a_failed_directory() {
+    let (controller, broker) = cluster_with_second_directory();
+    let mut idle = broker.connect();
+    broker.block_network_thread_in_fetch(&mut broker.connect());
+    broker.hang("b");
+    expect_failover(&controller);
+    idle.assert_closed();
+
+    broker.release();
+    wait_until(|| leadership(&controller).is_some_and(|(_, isr)| isr == 2));
+}
+
+/// Returns the controller, the broker, and a producer whose append to the broker's directory `b` is blocked.
+fn block_append_in_second_directory() -> (HangingBroker, HangingBroker, testkit::Client) {
+    let (controller, broker) = cluster_with_second_directory();
     let mut producer = broker.connect();
     broker.block_network_thread(&mut producer);
     (controller, broker, producer)

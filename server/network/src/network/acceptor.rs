@@ -89,7 +89,6 @@ impl Acceptor {
         };
         tokio::select! {
             _ = closed => {}
-            () = self.shared.sockets().reset_at_withdrawals() => {}
             () = serving => {}
             () = handing_over => {}
         }

@@ -5,6 +5,7 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::future::poll_fn;
 use std::io;
+use std::pin::pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -210,6 +211,7 @@ async fn run(
     mut phase: watch::Receiver<Phase>,
 ) {
     let (end_log, sockets) = (parts.end_log, parts.sockets);
+    let thread = parts.metrics.network_threads.register();
     let shared = Rc::new(Shared {
         service: parts.service,
         metrics: parts.metrics,
@@ -234,9 +236,10 @@ async fn run(
             given = accepted.recv(), if is_given_more => match given {
                 Some((accepted, counted)) => {
                     let (id, shared, end_log) = (accepted.info.id, shared.clone(), end_log.clone());
+                    let thread = thread.clone();
                     let task = connections.spawn_local(async move {
                         let _counted = counted;
-                        serve(accepted, shared, end_log).await;
+                        thread.run(pin!(serve(accepted, shared, end_log))).await;
                     });
                     sockets.set_task(id, task);
                 }

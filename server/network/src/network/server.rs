@@ -22,7 +22,7 @@ use super::processor::{Parts, Phase, Settings};
 use super::processors::Processors;
 use super::request_queue::{RequestHandlers, RequestQueue};
 use super::service::Service;
-use super::sockets::Sockets;
+use super::sockets::{Disconnector, Sockets};
 use crate::request::ListenerInfo;
 
 /// The pause between two looks whether all connections have ended.
@@ -193,6 +193,7 @@ pub struct NetworkServer {
     end_log: Arc<EndLog>,
     phase: watch::Sender<Phase>,
     sizes: Arc<Sizes>,
+    disconnector: Option<Disconnector>,
 }
 
 /// What of a reactor may change while it runs: its listeners, its threads, and how many connections it takes.
@@ -270,6 +271,7 @@ impl NetworkServer {
             end_log: end_log.clone(),
             sockets: Sockets::new(matches!(serves, Serves::Clients).then(|| node.withdrawn.subscribe())),
         };
+        let disconnector = Disconnector::start(parts.sockets.clone())?;
         let processors = Processors::start(parts, phase_receiver, network_threads)?;
         let limits = Arc::new(ConnectionLimits::new(match serves {
             Serves::Clients => config,
@@ -301,6 +303,7 @@ impl NetworkServer {
             end_log,
             phase,
             sizes,
+            disconnector,
         })
     }
 
@@ -326,6 +329,7 @@ impl NetworkServer {
         self.phase.send_replace(Phase::Closed);
         self.sizes.acceptors.join();
         self.sizes.processors.join();
+        self.disconnector.into_iter().for_each(Disconnector::stop);
         self.sizes.handlers.stop(deadline);
     }
 }

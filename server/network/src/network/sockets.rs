@@ -1,4 +1,4 @@
-//! The sockets of all processors, so that an acceptor can reset them when the broker withdraws.
+//! The sockets of all processors, so that a [`Disconnector`] can reset them when the broker withdraws.
 //!
 //! A processor cannot be relied on for that: it appends inline, so the hung disk may be blocking it.
 
@@ -7,10 +7,12 @@ use std::io;
 use std::net::TcpStream;
 use std::os::fd::AsFd;
 use std::sync::Arc;
+use std::thread::JoinHandle;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::runtime::Builder;
+use tokio::sync::{oneshot, watch};
 use tokio::task::AbortHandle;
 use transport::{FramedConnection, ResetHandle};
 
@@ -103,16 +105,45 @@ impl Sockets {
         all.into_values().for_each(Entry::reset);
     }
 
-    /// Never returns. The broker's metadata may be frozen with its disk; disconnected clients ask another broker.
-    pub(super) async fn reset_at_withdrawals(&self) {
-        if let Some(mut withdrawn) = self.withdrawn.clone() {
-            while withdrawn.changed().await.is_ok() {
-                if self.is_withdrawn() {
-                    self.reset_all();
-                }
+    /// The broker's metadata may be frozen with its disk; disconnected clients ask another broker.
+    async fn reset_at_withdrawals(&self, mut withdrawn: watch::Receiver<bool>) {
+        while withdrawn.changed().await.is_ok() {
+            if self.is_withdrawn() {
+                self.reset_all();
             }
         }
-        std::future::pending().await
+    }
+}
+
+/// The thread that resets the sockets. It outlives the listeners, because a disk can hang during a shutdown too.
+pub(super) struct Disconnector {
+    /// Dropped to stop the thread.
+    running: oneshot::Sender<()>,
+    thread: JoinHandle<()>,
+}
+
+impl Disconnector {
+    /// `None` for the controller's listeners.
+    pub(super) fn start(sockets: Arc<Sockets>) -> io::Result<Option<Disconnector>> {
+        let Some(withdrawn) = sockets.withdrawn.clone() else {
+            return Ok(None);
+        };
+        let (running, stopped) = oneshot::channel();
+        let work = async move {
+            tokio::select! {
+                _ = stopped => {}
+                () = sockets.reset_at_withdrawals(withdrawn) => {}
+            }
+        };
+        let runtime = Builder::new_current_thread().build()?;
+        let thread = std::thread::Builder::new().name("disconnector".to_owned());
+        let thread = thread.spawn(move || runtime.block_on(work))?;
+        Ok(Some(Disconnector { running, thread }))
+    }
+
+    pub(super) fn stop(self) {
+        drop(self.running);
+        let _ = self.thread.join();
     }
 }
 

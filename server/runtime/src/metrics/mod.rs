@@ -5,6 +5,7 @@
 pub mod balancing;
 pub mod log_dir_moves;
 pub mod logins;
+pub mod network_threads;
 pub mod page;
 pub mod process;
 pub mod raft;
@@ -21,6 +22,7 @@ use parking_lot::Mutex;
 
 pub use log_dir_moves::LogDirMoves;
 pub use logins::{LoginCounts, LoginEvent};
+pub use network_threads::{NetworkThread, NetworkThreads};
 use recent::Recent;
 pub use requests::ProduceTimes;
 pub(crate) use requests::Requests;
@@ -43,6 +45,8 @@ pub struct Metrics {
     pub balancing: balancing::Balancing,
     /// Replicas that move between log directories.
     pub log_dir_moves: LogDirMoves,
+    /// Whether a network thread is blocked.
+    pub network_threads: NetworkThreads,
     /// What became of logins.
     pub logins: LoginCounts,
     /// The metadata log and the requests to the quorum.

@@ -195,6 +195,8 @@ impl Watchdog {
 
     fn act(&mut self) {
         let config = &self.monitor.config;
+        // A send from a file holds no lock, and blocks if a page was evicted after its probe.
+        let is_network_blocked = self.monitor.replicas.metrics.network_threads.tick() >= TIMEOUT_TICKS;
         let image = self.monitor.metadata.image();
         let registered = image.cluster.broker(config.node_id).map(|it| &it.log_dirs);
         let state = |dir: &Watched| DiskState {
@@ -203,6 +205,7 @@ impl Watchdog {
             is_failed: dir.is_failed(),
             // A partition that is still locked can block network threads, whatever the controller knows.
             is_known_as_failed: dir.failing_ticks == 0
+                && !is_network_blocked
                 && (registered.zip(dir.hosted.as_ref()))
                     .is_some_and(|(online, dir)| !online.is_empty() && !online.contains(&dir.id())),
         };
