@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::os::fd::BorrowedFd;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 
 use broker_api::dispatch::{Node, now_ms};
@@ -107,7 +107,7 @@ impl HangingBroker {
         self.disk.0.appends.wait_for_thread();
     }
 
-    /// Blocks the network thread of `client` while it sends records of `t`, where it holds no lock.
+    /// Blocks the network thread of `client` when it is about to send records of `t`, where it holds no lock.
     pub(crate) fn block_network_thread_in_fetch(&self, client: &mut Client) {
         let batch = broker_replicas::fixture::batch(&[0; 512 * 1024]);
         let response = client.call(9, &produce_request(batch));
@@ -128,6 +128,11 @@ impl HangingBroker {
         self.disk.0.sends.wait_for_thread();
     }
 
+    /// The number of the watchdog's probes that have reached their sync.
+    pub(crate) fn probes(&self) -> usize {
+        self.disk.0.probes.load(Ordering::Relaxed)
+    }
+
     /// Starts a shutdown, which cannot finish while the disk hangs.
     pub(crate) fn begin_stop(&mut self) {
         let broker = self.broker.take().unwrap();
@@ -137,6 +142,10 @@ impl HangingBroker {
     pub(crate) fn release(&self) {
         self.disk.0.appends.open();
         self.disk.0.sends.open();
+        self.release_syncs();
+    }
+
+    pub(crate) fn release_syncs(&self) {
         *self.disk.0.below.lock() = None;
         self.disk.0.released.notify_all();
     }
@@ -177,6 +186,7 @@ struct Hang {
     released: Condvar,
     appends: Gate,
     sends: Gate,
+    probes: AtomicUsize,
 }
 
 /// Blocks network threads while it is closed.
@@ -281,6 +291,9 @@ impl FileSource for HangingFile {
 
 impl DiskFile for HangingFile {
     fn sync_data(&self) -> io::Result<()> {
+        if std::thread::current().name() == Some("disk-probe") {
+            self.hang.probes.fetch_add(1, Ordering::Relaxed);
+        }
         let hangs = |below: &mut Option<PathBuf>| below.as_ref().is_some_and(|it| self.path.starts_with(it));
         self.hang.released.wait_while(&mut self.hang.below.lock(), hangs);
         self.file.sync_data()

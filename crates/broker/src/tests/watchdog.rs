@@ -39,6 +39,11 @@ fn leadership(controller: &HangingBroker) -> Option<(BrokerId, usize)> {
     Some((partition.leader?, partition.isr.len()))
 }
 
+fn is_fenced(controller: &HangingBroker) -> bool {
+    let image = controller.node().metadata.image();
+    image.cluster.broker(BrokerId(2)).is_some_and(|it| it.fenced)
+}
+
 fn expect_failover(controller: &HangingBroker) {
     wait_until(|| leadership(controller) == Some((BrokerId(1), 1)));
     let response = controller.connect().call(9, &produce_request(batch(b"goes on")));
@@ -101,8 +106,8 @@ fn clients_of_a_blocked_network_thread_are_disconnected_if_the_disk_hangs_during
 }
 
 /// Returns the controller, and a broker that has `t` in its directory `b`.
-fn cluster_with_second_directory() -> (HangingBroker, HangingBroker) {
-    let (controller, broker) = cluster_with(&["a", "b"], &ONE_THREAD);
+fn cluster_with_second_directory(more: &[(&str, &str)]) -> (HangingBroker, HangingBroker) {
+    let (controller, broker) = cluster_with(&["a", "b"], &[&ONE_THREAD, more].concat());
     for (topic, dir) in [("u", "a"), ("t", "b")] {
         broker.create_named(topic, &[2, 1]);
         wait_until(|| broker.dir.path().join(format!("{dir}/{topic}-0")).exists());
@@ -112,7 +117,7 @@ fn cluster_with_second_directory() -> (HangingBroker, HangingBroker) {
 
 #[test]
 fn a_broker_withdraws_if_a_fetch_stays_blocked_in_a_failed_directory() {
-    let (controller, broker) = cluster_with_second_directory();
+    let (controller, broker) = cluster_with_second_directory(&[]);
     let mut idle = broker.connect();
     broker.block_network_thread_in_fetch(&mut broker.connect());
     broker.hang("b");
@@ -123,9 +128,41 @@ fn a_broker_withdraws_if_a_fetch_stays_blocked_in_a_failed_directory() {
     wait_until(|| leadership(&controller).is_some_and(|(_, isr)| isr == 2));
 }
 
+#[test]
+fn a_broker_withdraws_if_a_fetch_stays_blocked_after_an_io_error() {
+    let (controller, broker) = cluster_with_second_directory(&[("log.dir.retry.backoff.ms", "600000")]);
+    let mut idle = broker.connect();
+    broker.block_network_thread_in_fetch(&mut broker.connect());
+    broker.node().replicas().fail_dir(&broker.dir.path().join("b"));
+    idle.assert_closed();
+    wait_until(|| is_fenced(&controller));
+
+    broker.release();
+    wait_until(|| !is_fenced(&controller));
+}
+
+#[test]
+fn a_broker_stays_withdrawn_while_a_fetch_is_blocked_on_a_disk_that_syncs_again() {
+    let (controller, broker) = cluster_with(&["a"], &ONE_THREAD);
+    broker.create_topic(&[2, 1]);
+    broker.block_network_thread_in_fetch(&mut broker.connect());
+    broker.hang("a");
+    expect_failover(&controller);
+    let mut withdrawn = broker.node().withdrawn.subscribe();
+
+    broker.release_syncs();
+    // A probe that began after the release has returned.
+    let probes = broker.probes();
+    wait_until(|| broker.probes() > probes + 2);
+    assert!(!withdrawn.has_changed().unwrap() && *withdrawn.borrow_and_update());
+
+    broker.release();
+    wait_until(|| leadership(&controller).is_some_and(|(_, isr)| isr == 2));
+}
+
 /// Returns the controller, the broker, and a producer whose append to the broker's directory `b` is blocked.
 fn block_append_in_second_directory() -> (HangingBroker, HangingBroker, testkit::Client) {
-    let (controller, broker) = cluster_with_second_directory();
+    let (controller, broker) = cluster_with_second_directory(&[]);
     let mut producer = broker.connect();
     broker.block_network_thread(&mut producer);
     (controller, broker, producer)
@@ -144,10 +181,7 @@ fn a_broker_withdraws_if_an_append_stays_blocked_after_an_io_error() {
     let (controller, broker, mut producer) = block_append_in_second_directory();
     let (replicas, path) = (broker.node().replicas().clone(), broker.dir.path().join("b"));
     let failing = std::thread::spawn(move || replicas.fail_dir(&path));
-    wait_until(|| {
-        let image = controller.node().metadata.image();
-        image.cluster.broker(BrokerId(2)).is_some_and(|it| it.fenced)
-    });
+    wait_until(|| is_fenced(&controller));
     producer.assert_closed();
 
     broker.release();

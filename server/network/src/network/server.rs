@@ -329,7 +329,7 @@ impl NetworkServer {
         self.phase.send_replace(Phase::Closed);
         self.sizes.acceptors.join();
         self.sizes.processors.join();
-        self.disconnector.into_iter().for_each(Disconnector::stop);
+        drop(self.disconnector);
         self.sizes.handlers.stop(deadline);
     }
 }

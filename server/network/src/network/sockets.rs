@@ -118,8 +118,8 @@ impl Sockets {
 /// The thread that resets the sockets. It outlives the listeners, because a disk can hang during a shutdown too.
 pub(super) struct Disconnector {
     /// Dropped to stop the thread.
-    running: oneshot::Sender<()>,
-    thread: JoinHandle<()>,
+    running: Option<oneshot::Sender<()>>,
+    thread: Option<JoinHandle<()>>,
 }
 
 impl Disconnector {
@@ -138,12 +138,17 @@ impl Disconnector {
         let runtime = Builder::new_current_thread().build()?;
         let thread = std::thread::Builder::new().name("disconnector".to_owned());
         let thread = thread.spawn(move || runtime.block_on(work))?;
-        Ok(Some(Disconnector { running, thread }))
+        Ok(Some(Disconnector {
+            running: Some(running),
+            thread: Some(thread),
+        }))
     }
+}
 
-    pub(super) fn stop(self) {
-        drop(self.running);
-        let _ = self.thread.join();
+impl Drop for Disconnector {
+    fn drop(&mut self) {
+        self.running = None;
+        let _ = self.thread.take().map(JoinHandle::join);
     }
 }
 

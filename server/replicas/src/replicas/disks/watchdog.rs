@@ -6,6 +6,7 @@
 //! This thread never touches a disk or the lock of a partition. It counts time in its own ticks, so that a pause of the whole
 //! process is not taken for a hang.
 
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread::JoinHandle;
@@ -38,6 +39,7 @@ impl Replicas {
         let watchdog = Watchdog {
             monitor: monitor.clone(),
             dirs: vec![Watched::new(metadata_dir.clone())],
+            suspect: None,
         };
         let thread = spawn(&monitor.halt, "disk-watchdog", move || watchdog.run())?;
         self.keepers.threads.lock().push(thread);
@@ -139,6 +141,8 @@ struct Watchdog {
     monitor: Arc<DiskMonitor>,
     /// The first is the directory of the metadata log.
     dirs: Vec<Watched>,
+    /// A directory that was failed or hung during the poll in which a network thread is blocked.
+    suspect: Option<PathBuf>,
 }
 
 impl Watchdog {
@@ -195,8 +199,6 @@ impl Watchdog {
 
     fn act(&mut self) {
         let config = &self.monitor.config;
-        // A send from a file holds no lock, and blocks if a page was evicted after its probe.
-        let is_network_blocked = self.monitor.replicas.metrics.network_threads.tick() >= TIMEOUT_TICKS;
         let image = self.monitor.metadata.image();
         let registered = image.cluster.broker(config.node_id).map(|it| &it.log_dirs);
         let state = |dir: &Watched| DiskState {
@@ -205,7 +207,6 @@ impl Watchdog {
             is_failed: dir.is_failed(),
             // A partition that is still locked can block network threads, whatever the controller knows.
             is_known_as_failed: dir.failing_ticks == 0
-                && !is_network_blocked
                 && (registered.zip(dir.hosted.as_ref()))
                     .is_some_and(|(online, dir)| !online.is_empty() && !online.contains(&dir.id())),
         };
@@ -213,10 +214,32 @@ impl Watchdog {
         for index in hangs.to_fail {
             self.dirs[index].fail(config.disks.hang_timeout);
         }
-        self.set_withdrawn(hangs.withdraws.map(|index| &*self.dirs[index].log_dir));
+        let hung = hangs
+            .withdraws
+            .map(|index| self.dirs[index].log_dir.path().to_owned());
+        let blocking = self.blocking_dir(hung.as_deref());
+        self.set_withdrawn(hung.or(blocking).as_deref());
     }
 
-    fn set_withdrawn(&self, cause: Option<&LogDir>) {
+    /// The failed or `hung` directory that has blocked a network thread for too long.
+    ///
+    /// A send from a file blocks if a page was evicted just before. It holds no lock, and can outlast the directory's failure.
+    fn blocking_dir(&mut self, hung: Option<&Path>) -> Option<PathBuf> {
+        let replicas = &self.monitor.replicas;
+        let ticks = replicas.metrics.network_threads.tick();
+        // At its first tick a poll may have just begun.
+        if ticks < 2 {
+            self.suspect = None;
+        } else if self.suspect.is_none() {
+            let failed = replicas.dirs.iter().find(|dir| dir.is_failed());
+            let path = hung.or(failed.as_ref().map(|dir| dir.log_dir().path()));
+            self.suspect = path.map(Path::to_owned);
+        }
+        let is_too_long = ticks >= 2 * TIMEOUT_TICKS || *self.monitor.withdrawn.borrow();
+        self.suspect.clone().filter(|_| is_too_long)
+    }
+
+    fn set_withdrawn(&self, cause: Option<&Path>) {
         if *self.monitor.withdrawn.borrow() == cause.is_some() {
             return;
         }
@@ -226,8 +249,8 @@ impl Watchdog {
             dir.tell_news();
         }
         match cause {
-            Some(dir) => {
-                let path = dir.path().display();
+            Some(path) => {
+                let path = path.display();
                 let timeout_ms = u64::try_from(self.monitor.config.disks.hang_timeout.as_millis());
                 let timeout_ms = timeout_ms.unwrap_or(u64::MAX);
                 // From the metadata: a thread that hangs on the disk may hold the replicas' locks.
