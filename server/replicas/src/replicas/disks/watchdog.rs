@@ -137,6 +137,12 @@ impl Drop for Watched {
     }
 }
 
+/// Why the broker withdraws, with the log directory.
+enum Cause {
+    Hung(PathBuf),
+    BlockedThread(PathBuf),
+}
+
 struct Watchdog {
     monitor: Arc<DiskMonitor>,
     /// The first is the directory of the metadata log.
@@ -218,7 +224,7 @@ impl Watchdog {
             .withdraws
             .map(|index| self.dirs[index].log_dir.path().to_owned());
         let blocking = self.blocking_dir(hung.as_deref());
-        self.set_withdrawn(hung.or(blocking).as_deref());
+        self.set_withdrawn(hung.map(Cause::Hung).or(blocking.map(Cause::BlockedThread)));
     }
 
     /// The failed or `hung` directory that has blocked a network thread for too long.
@@ -239,7 +245,7 @@ impl Watchdog {
         self.suspect.clone().filter(|_| is_too_long)
     }
 
-    fn set_withdrawn(&self, cause: Option<&Path>) {
+    fn set_withdrawn(&self, cause: Option<Cause>) {
         if *self.monitor.withdrawn.borrow() == cause.is_some() {
             return;
         }
@@ -249,8 +255,13 @@ impl Watchdog {
             dir.tell_news();
         }
         match cause {
-            Some(path) => {
-                let path = path.display();
+            Some(cause) => {
+                let (path, state) = match &cause {
+                    Cause::Hung(path) => (path.display(), "is hung"),
+                    Cause::BlockedThread(path) => {
+                        (path.display(), "has failed and a network thread is blocked")
+                    }
+                };
                 let timeout_ms = u64::try_from(self.monitor.config.disks.hang_timeout.as_millis());
                 let timeout_ms = timeout_ms.unwrap_or(u64::MAX);
                 // From the metadata: a thread that hangs on the disk may hold the replicas' locks.
@@ -265,7 +276,7 @@ impl Watchdog {
                     event = "log_dir_hung",
                     %path,
                     timeout_ms,
-                    "log directory {path} is hung: disk I/O did not complete within {timeout_ms} ms \
+                    "log directory {path} {state}: disk I/O did not complete within {timeout_ms} ms \
                      (log.dir.hang.timeout.ms); this broker requests fencing and rejects clients until the \
                      disk responds; affects {affected}"
                 );
