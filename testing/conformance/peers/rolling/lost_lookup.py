@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Shows that kafka-python's poll() raises if a broker dies during a coordinator lookup: lost_lookup.py BOOTSTRAP PID
 
-PID is the process of the cluster's only broker, which is killed. The consumers have the default settings.
+PID is the process of one broker, which is killed. The consumers have the default settings, and choose brokers at random.
 """
 import os
 import signal
@@ -19,7 +19,6 @@ bootstrap, pid = sys.argv[1], int(sys.argv[2])
 
 
 def consume(consumer: KafkaConsumer) -> None:
-    consumer.subscribe(["orders"])
     try:
         while True:
             consumer.poll(1000)
@@ -28,8 +27,11 @@ def consume(consumer: KafkaConsumer) -> None:
         print(repr(error), "from", [name for name in frames if "coordinator" in name], flush=True)
 
 
-consumers = [KafkaConsumer(bootstrap_servers=bootstrap, group_id=f"group-{n}") for n in range(4)]
+consumers = [KafkaConsumer(bootstrap_servers=bootstrap, group_id=f"group-{n}") for n in range(60)]
 for consumer in consumers:
+    consumer.subscribe(["orders"])
+    consumer.topics()
+    # The first call may use the bootstrap connection. This one leaves an idle connection for the lookup.
     consumer.topics()
 # The pause keeps each lookup in flight until the kill.
 os.kill(pid, signal.SIGSTOP)

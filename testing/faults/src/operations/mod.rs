@@ -324,8 +324,8 @@ impl Campaign<'_> {
         operator.load.wait_for_reads()?;
         operator.cluster.verify()?;
         let mut errors = operator.load.errors();
-        let is_of_restart = |it: &_| is_all_brokers_down(it) || is_lost_lookup(it);
-        let is_expected = |it: &_| tells_of_a_kill(it) || step == Step::Restart && is_of_restart(it);
+        let is_of_restart = |it: &_| step == Step::Restart && is_all_brokers_down(it);
+        let is_expected = |it: &_| tells_of_a_kill(it) || is_lost_lookup(it) || is_of_restart(it);
         for told in errors.extract_if(.., |it| killed.is_some() && is_expected(it)) {
             println!("  not counted: {told}");
         }
