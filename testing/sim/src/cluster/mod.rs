@@ -123,7 +123,9 @@ mod tests {
 
     #[test]
     fn seeds_that_failed_a_campaign_are_clean() {
-        for seed in [117_283, 126_716, 147_422, 195_608, 208_473, 218_173, 219_580] {
+        for seed in [
+            39_843, 117_283, 126_716, 147_422, 195_608, 208_473, 218_173, 219_580,
+        ] {
             some_seeds(3, seed..seed + 1);
         }
     }

@@ -191,9 +191,9 @@ impl Witness {
         if replica.leader_epoch().is_none_or(|epoch| epoch < since) || replica.is_recovering() {
             return false;
         }
-        if std::mem::take(&mut consent.is_open)
-            && let Some(committed) = self.committed.get_mut(key)
-        {
+        if std::mem::take(&mut consent.is_open) {
+            // A deposed leader may have committed and uploaded records before any was recorded here.
+            let committed = self.committed.entry(key.clone()).or_default();
             let start = index(replica.log().log_start_offset());
             let there = records(replica.log(), offset(start), offset(committed.len()));
             let there = there.into_iter().flatten().map(|(_, stored)| stored);
@@ -387,6 +387,11 @@ impl Witness {
                 "{process:?} has epoch {noted:?} in its leader epoch cache for offset {at} of {tp}, which holds {record:?}"
             );
             if known.is_none() {
+                must!(
+                    at == committed.len(),
+                    "{process:?} commits offset {at} of {tp}, but only {} records are known to be committed",
+                    committed.len()
+                );
                 committed.push(Committed {
                     stored: record,
                     said_in: now.deposed.unwrap_or(epoch),
