@@ -170,8 +170,15 @@ impl Manifest {
 
     /// Whether a log continues it. One epoch has one leader, so logs that agree in the epoch of an offset agree up to there.
     pub fn is_prefix_of(&self, log: &LogReader) -> bool {
-        let own = log.epoch_of(Offset(self.end.0.saturating_sub(1)));
-        self.end <= log.log_end_offset() && own.zip(self.last_epoch).is_none_or(|(own, last)| own == last)
+        let agrees = |last| match log.epoch_of(Offset(self.end.0.saturating_sub(1))) {
+            Some(own) => own == last,
+            // The log starts later. An older epoch there belongs to a history that an unclean election replaced.
+            None => log
+                .epoch_starts()
+                .first()
+                .is_none_or(|it| it.leader_epoch >= last),
+        };
+        self.end <= log.log_end_offset() && self.last_epoch.is_none_or(agrees)
     }
 
     /// Moves the end up to an offset of the leader's log.

@@ -179,6 +179,39 @@ fn an_unclean_leader_fences_the_old_one_and_continues_where_the_bucket_ends() {
     );
 }
 
+#[test]
+fn a_log_that_starts_after_the_manifest_continues_it_only_without_an_older_epoch() {
+    // The first case was deposed by the unclean election of epoch 1; the second followed that leader.
+    for (log_epoch, end) in [(0, 4), (1, 10)] {
+        let (bucket, mut old, mut new) = (
+            Flaky::default(),
+            Leader::new(config(), 0),
+            Leader::new(config(), 0),
+        );
+        old.elect(1, |_| {});
+        old.add(4);
+        old.settle(&bucket);
+        new.elect(log_epoch, |_| {});
+        new.add(10);
+        let untiered = LogConfig {
+            tier: None,
+            ..config()
+        };
+        new.replica.set_log_config(Arc::new(untiered));
+        new.sync();
+        new.replica
+            .delete_records(Some(Offset(6)), &mut Vec::new())
+            .unwrap();
+        new.replica.set_log_config(Arc::new(config()));
+        assert_eq!(new.replica.log().epoch_of(Offset(3)), None);
+
+        new.elect_uncleanly(2);
+        new.settle(&bucket);
+        assert_eq!(new.replica.high_watermark(), Offset(end));
+        assert_eq!(bucket.manifest().last_epoch, Some(LeaderEpoch(1)));
+    }
+}
+
 /// KAFKA-15351, KAFKA-15352, KAFKA-16146. `tests/it/tiered.rs` of the CLI restarts a broker.
 #[test]
 fn the_start_rises_before_objects_are_deleted_and_a_new_leader_takes_it_from_the_manifest() {
