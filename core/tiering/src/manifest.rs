@@ -4,7 +4,8 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use model::{LeaderEpoch, Offset};
-use storage::{EpochStart, LogReader};
+use storage::{EpochStart, FirstBatch, LogReader};
+use wire::records::batches;
 
 use crate::names::{Name, PartitionDir};
 
@@ -173,10 +174,7 @@ impl Manifest {
         let agrees = |last| match log.epoch_of(Offset(self.end.0.saturating_sub(1))) {
             Some(own) => own == last,
             // The log starts later. An older epoch there belongs to a history that an unclean election replaced.
-            None => log
-                .epoch_starts()
-                .first()
-                .is_none_or(|it| it.leader_epoch >= last),
+            None => !starts_before_epoch(log, last),
         };
         self.end <= log.log_end_offset() && self.last_epoch.is_none_or(agrees)
     }
@@ -262,4 +260,17 @@ impl Manifest {
             .chain(self.pages.iter().map(|it| it.name))
             .chain(self.garbage.iter().map(|it| it.name))
     }
+}
+
+/// Whether the first batch of a log is known to be of an older epoch.
+fn starts_before_epoch(log: &LogReader, epoch: LeaderEpoch) -> bool {
+    // A follower gives a compacted gap to the epoch before it, so the epoch cache alone is not proof.
+    let first_batch = || {
+        let read = log.read(log.log_start_offset(), 1, log.log_end_offset(), FirstBatch::Whole);
+        batches(&read.ok()?.records.to_bytes().ok()?).next()?.ok()
+    };
+    log.epoch_starts()
+        .first()
+        .is_some_and(|it| it.leader_epoch < epoch)
+        && first_batch().is_some_and(|it| it.header().leader_epoch < epoch)
 }
