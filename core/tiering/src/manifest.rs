@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use model::{LeaderEpoch, Offset};
 use storage::{EpochStart, FirstBatch, LogReader};
-use wire::records::batches;
+use wire::records::{BatchHeader, batches};
 
 use crate::names::{Name, PartitionDir};
 
@@ -172,7 +172,8 @@ impl Manifest {
     /// Whether a log continues it. One epoch has one leader, so logs that agree in the epoch of an offset agree up to there.
     pub fn is_prefix_of(&self, log: &LogReader) -> bool {
         let agrees = |last| match log.epoch_of(Offset(self.end.0.saturating_sub(1))) {
-            Some(own) => own == last,
+            // The list is ahead of `last_epoch` in a compacted gap, if its writers disagreed on that.
+            Some(own) => own == last || self.epochs.last().is_some_and(|it| it.leader_epoch == own),
             // The log starts later. An older epoch there belongs to a history that an unclean election replaced.
             None => !starts_before_epoch(log, last),
         };
@@ -265,12 +266,20 @@ impl Manifest {
 /// Whether the first batch of a log is known to be of an older epoch.
 fn starts_before_epoch(log: &LogReader, epoch: LeaderEpoch) -> bool {
     // A follower gives a compacted gap to the epoch before it, so the epoch cache alone is not proof.
-    let first_batch = || {
-        let read = log.read(log.log_start_offset(), 1, log.log_end_offset(), FirstBatch::Whole);
-        batches(&read.ok()?.records.to_bytes().ok()?).next()?.ok()
-    };
     log.epoch_starts()
         .first()
         .is_some_and(|it| it.leader_epoch < epoch)
-        && first_batch().is_some_and(|it| it.header().leader_epoch < epoch)
+        && first_batch_from(log, Offset::ZERO).is_some_and(|it| it.leader_epoch < epoch)
+}
+
+/// The first local batch that reaches an offset, if there is a readable one.
+pub(crate) fn first_batch_from(log: &LogReader, offset: Offset) -> Option<BatchHeader> {
+    let read = log.read(
+        offset.max(log.log_start_offset()),
+        1,
+        log.log_end_offset(),
+        FirstBatch::Whole,
+    );
+    let batch = batches(&read.ok()?.records.to_bytes().ok()?).next()?.ok()?;
+    Some(*batch.header())
 }

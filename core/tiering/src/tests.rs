@@ -2,6 +2,7 @@
 
 mod clock;
 mod damage;
+mod gaps;
 mod tombstones;
 mod traps;
 mod truncation;
@@ -146,6 +147,10 @@ fn config() -> LogConfig {
     }
 }
 
+fn untiered(config: LogConfig) -> LogConfig {
+    LogConfig { tier: None, ..config }
+}
+
 const LIMITS: Limits = Limits {
     block_bytes: 1,
     piece_bytes: 100,
@@ -285,6 +290,16 @@ impl Leader {
             unsynced.sync().unwrap();
             self.replica.synced(&unsynced, &mut Vec::new());
         }
+    }
+
+    /// Deletes records as before tiering was enabled.
+    fn delete_untiered(&mut self, below: i64) {
+        self.replica.set_log_config(Arc::new(untiered(config())));
+        self.sync();
+        self.replica
+            .delete_records(Some(Offset(below)), &mut Vec::new())
+            .unwrap();
+        self.replica.set_log_config(Arc::new(config()));
     }
 
     /// Runs the next step, if there is one.

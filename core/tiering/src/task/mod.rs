@@ -5,6 +5,7 @@
 //! files may have been truncated, commits nothing.
 
 mod compaction;
+mod gap;
 mod lookahead;
 mod plan;
 mod upload;
@@ -141,6 +142,8 @@ pub struct Task {
     view: Arc<View>,
     has_view: bool,
     access: Access,
+    /// An end of the manifest that the log was found to continue, although it has another epoch there.
+    gap_end: Option<Offset>,
     /// A segment that waits for [`Step::Commit`].
     staged: Option<RemoteSegment>,
     pass: Option<Box<Pass>>,
@@ -179,6 +182,7 @@ impl Task {
             limits,
             random: Random::new(seed),
             access: Access::Unknown,
+            gap_end: None,
             staged: None,
             pass: None,
             lookahead: None,
@@ -262,7 +266,7 @@ impl Task {
     fn matches(&self, log: &storage::LogReader) -> bool {
         match self.tier.is_read_replica {
             true => log.log_end_offset() == self.view.manifest.end,
-            false => self.view.manifest.is_prefix_of(log),
+            false => self.view.manifest.is_prefix_of(log) || self.gap_end == Some(self.view.manifest.end),
         }
     }
 
@@ -278,7 +282,7 @@ impl Task {
         let due_ms = now_ms.saturating_add(leader.config.file_delete_delay_ms);
         let result = match &step {
             Step::Load => self.load(bucket, leader, now_ms).await,
-            Step::Fence => self.fence(bucket, due_ms).await,
+            Step::Fence => self.fence(bucket, leader, due_ms).await,
             Step::Adopt => self.adopt(bucket).await,
             Step::Sync => Ok(Done::Sync),
             Step::Upload(offsets) => self.upload(bucket, leader, offsets.clone(), now_ms).await,
@@ -440,7 +444,20 @@ impl Task {
         })
     }
 
-    async fn fence(&mut self, bucket: &dyn Bucket, due_ms: i64) -> Result<Done, TierError> {
+    async fn fence(
+        &mut self,
+        bucket: &dyn Bucket,
+        leader: &TierLeader,
+        due_ms: i64,
+    ) -> Result<Done, TierError> {
+        // Before the swap: once fenced, a log that does not match may be replaced.
+        let log = leader.log.reader();
+        if !self.matches(log)
+            && !leader.log.has_unfinished_full_truncation()
+            && self.differs_only_in_gaps(bucket, log).await?
+        {
+            self.gap_end = Some(self.view.manifest.end);
+        }
         // The store may still apply a write of the task that wrote this manifest.
         self.sweeps_twice |= self.view.manifest.counter > 0;
         self.swap(bucket, self.view.manifest.clone()).await?;

@@ -193,16 +193,7 @@ fn a_log_that_starts_after_the_manifest_continues_it_only_without_an_older_epoch
         old.settle(&bucket);
         new.elect(log_epoch, |_| {});
         new.add(10);
-        let untiered = LogConfig {
-            tier: None,
-            ..config()
-        };
-        new.replica.set_log_config(Arc::new(untiered));
-        new.sync();
-        new.replica
-            .delete_records(Some(Offset(6)), &mut Vec::new())
-            .unwrap();
-        new.replica.set_log_config(Arc::new(config()));
+        new.delete_untiered(6);
         assert_eq!(new.replica.log().epoch_of(Offset(3)), None);
 
         new.elect_uncleanly(2);
@@ -210,43 +201,6 @@ fn a_log_that_starts_after_the_manifest_continues_it_only_without_an_older_epoch
         assert_eq!(new.replica.high_watermark(), Offset(end));
         assert_eq!(bucket.manifest().last_epoch, Some(LeaderEpoch(1)));
     }
-}
-
-#[test]
-fn an_older_epoch_that_covers_only_a_compacted_gap_is_no_divergence() {
-    let (bucket, mut old) = (Flaky::default(), Leader::new(config(), 0));
-    old.elect(1, |_| {});
-    old.add(4);
-    old.settle(&bucket);
-
-    let untiered = LogConfig {
-        tier: None,
-        ..compacted()
-    };
-    let mut new = Leader::new(untiered, 2);
-    let mut batch = BatchBuilder::new()
-        .with_base_offset(Offset(8))
-        .with_leader_epoch(LeaderEpoch(1));
-    batch.append(NOW, Some(b"k"), Some(b"v"), &[]).unwrap();
-    let mut log = new.replica.into_log(&mut Vec::new());
-    log.append_as_follower(&batch.build().unwrap(), NOW).unwrap();
-    new.replica = Replica::new(log, Durability::PageCache, Offset(9));
-    new.elect(2, |_| {});
-    let deleting = LogConfig {
-        tier: None,
-        ..config()
-    };
-    new.replica.set_log_config(Arc::new(deleting));
-    new.sync();
-    new.replica
-        .delete_records(Some(Offset(6)), &mut Vec::new())
-        .unwrap();
-    new.replica.set_log_config(Arc::new(config()));
-    assert_eq!(new.replica.log().epoch_of(Offset(6)), Some(LeaderEpoch(0)));
-
-    new.elect(3, |_| {});
-    new.settle(&bucket);
-    assert_eq!(bucket.manifest().end, Offset(9));
 }
 
 /// KAFKA-15351, KAFKA-15352, KAFKA-16146. `tests/it/tiered.rs` of the CLI restarts a broker.

@@ -1,0 +1,127 @@
+//! Manifests that end in a compacted gap, whose leader epoch the replicas may disagree on.
+
+use super::*;
+
+/// Which of the epochs around a gap a replica has for it.
+#[derive(Clone, Copy, Debug)]
+enum Gap {
+    /// It replicated the log after compaction.
+    Earlier,
+    Later,
+}
+
+/// A replica with one batch for each offset and leader epoch.
+fn replica(gap: Gap, records: &[(i64, i32)]) -> Leader {
+    let mut leader = Leader::new(
+        match gap {
+            Gap::Earlier => untiered(compacted()),
+            Gap::Later => untiered(config()),
+        },
+        0,
+    );
+    let mut log = leader.replica.into_log(&mut Vec::new());
+    for &(offset, epoch) in records {
+        let mut batch = BatchBuilder::new()
+            .with_base_offset(Offset(offset))
+            .with_leader_epoch(LeaderEpoch(epoch));
+        batch.append(NOW, Some(b"k"), Some(b"v"), &[]).unwrap();
+        log.append_as_follower(&batch.build().unwrap(), NOW).unwrap();
+    }
+    let end = log.log_end_offset();
+    leader.replica = Replica::new(log, Durability::PageCache, end);
+    leader.replica.set_log_config(Arc::new(config()));
+    leader
+}
+
+/// A bucket whose manifest ends at offset 8, as if the cleaner had left a segment that ends there.
+fn uploaded(gap: Gap, records: &[(i64, i32)]) -> Flaky {
+    let (bucket, mut leader) = (Flaky::default(), replica(gap, records));
+    leader.elect(5, |_| {});
+    leader.sync();
+    for step in [
+        Step::Load,
+        Step::Fence,
+        Step::Upload(Offset(0)..Offset(8)),
+        Step::Commit,
+    ] {
+        let state = leader.replica.tier_leader(NOW).unwrap();
+        ready(leader.task.run(step, &bucket, &state, NOW)).unwrap();
+    }
+    assert_eq!(bucket.manifest().end, Offset(8));
+    bucket
+}
+
+#[test]
+fn replicas_that_disagree_on_the_epoch_of_a_gap_continue_the_same_manifest() {
+    let records = [(0, 0), (1, 0), (8, 2), (9, 2)];
+    // The last case has yet to compact a record of an epoch that the bucket does not know.
+    for (first, second, held) in [
+        (Gap::Earlier, Gap::Later, &records[..]),
+        (Gap::Later, Gap::Earlier, &records),
+        (
+            Gap::Earlier,
+            Gap::Earlier,
+            &[(0, 0), (1, 0), (4, 1), (8, 2), (9, 2)],
+        ),
+    ] {
+        for elect in [
+            |it: &mut Leader| it.elect(6, |_| {}),
+            |it: &mut Leader| it.elect_uncleanly(6),
+        ] {
+            let (bucket, mut leader) = (uploaded(first, &records), replica(second, held));
+            elect(&mut leader);
+            leader.settle(&bucket);
+            leader.add(3);
+            leader.settle(&bucket);
+            assert!(bucket.manifest().end >= Offset(11), "{first:?} {second:?}");
+            assert_eq!(leader.consume(&bucket), [0, 1, 8, 9, 10, 11, 12]);
+        }
+    }
+}
+
+#[test]
+fn a_batch_of_an_earlier_epoch_than_the_other_history_has_there_is_a_divergence() {
+    let later = (Gap::Later, [(0, 0), (1, 0), (8, 1)]);
+    for ((first, uploads), (second, held)) in [
+        (later, (Gap::Earlier, [(0, 0), (5, 0), (8, 2)])),
+        (later, (Gap::Earlier, [(0, 0), (1, 0), (8, 0)])),
+        ((Gap::Earlier, [(0, 0), (5, 0), (8, 2)]), later),
+    ] {
+        let (bucket, mut leader) = (uploaded(first, &uploads), replica(second, &held));
+        leader.elect(6, |_| {});
+        let error = leader.work(&bucket);
+        assert!(
+            matches!(error, Some(TierError::Diverged { .. })),
+            "{held:?}: {error:?}"
+        );
+    }
+}
+
+#[test]
+fn an_unclean_leader_keeps_its_log_while_the_bucket_cannot_be_compared() {
+    let records = [(0, 0), (1, 0), (8, 1), (9, 1)];
+    let (bucket, mut leader) = (uploaded(Gap::Earlier, &records), replica(Gap::Later, &records));
+    leader.elect_uncleanly(6);
+    bucket.set(Some(("00000000000000000000", Fault::Fails)));
+    assert!(leader.work(&bucket).is_some_and(|it| it.is_transient()));
+    bucket.set(None);
+    leader.settle(&bucket);
+    assert_eq!(leader.consume(&bucket), [0, 1, 8, 9]);
+}
+
+#[test]
+fn an_older_epoch_that_covers_only_a_compacted_gap_is_no_divergence() {
+    let (bucket, mut old) = (Flaky::default(), Leader::new(config(), 0));
+    old.elect(1, |_| {});
+    old.add(4);
+    old.settle(&bucket);
+
+    let mut new = replica(Gap::Earlier, &[(0, 0), (1, 0), (8, 1)]);
+    new.elect(2, |_| {});
+    new.delete_untiered(6);
+    assert_eq!(new.replica.log().epoch_of(Offset(6)), Some(LeaderEpoch(0)));
+
+    new.elect(3, |_| {});
+    new.settle(&bucket);
+    assert_eq!(bucket.manifest().end, Offset(9));
+}
