@@ -178,8 +178,13 @@ impl<P, F: Clone> Replica<P, F> {
     fn cannot_be_compared(&self, following: Following, records: &Bytes, marks: LeadersMarks) -> bool {
         let end = self.log.log_end_offset();
         let mut sent = batches(records).map_while(Result::ok);
+        // An unclean election replaces committed records too. Their producer state is worth keeping, unless it blocks consumers.
+        let may_differ = || {
+            self.high_watermark < end
+                || self.log.earliest_offset() < end && !self.log.open_transactions().is_empty()
+        };
         end == marks.log_start_offset
-            && self.high_watermark < end
+            && may_differ()
             && self.epoch_before(end) != Some(following.leader_epoch)
             && sent.next().is_none_or(|first| first.header().base_offset >= end)
     }

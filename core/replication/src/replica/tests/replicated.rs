@@ -752,6 +752,44 @@ fn uncommitted_records_of_an_earlier_epoch_that_end_where_the_leader_begins_are_
 }
 
 #[test]
+fn an_open_transaction_that_ends_where_an_unclean_leader_begins_is_not_kept() {
+    for is_open in [false, true] {
+        let mut stage = Stage::new();
+        stage.least = 1;
+        stage.elect(0, 1, &[0]);
+        let sent = match is_open {
+            true => producer(1, 0).transactional(),
+            false => producer(1, 0),
+        };
+        let (sent, first) = (batch(sent, &[NOW]), &mut stage.nodes[0].replica);
+        first
+            .append(&sent, Origin::Client, Acks::All, NOW, &mut stage.woken)
+            .unwrap();
+        stage.sync(0);
+        assert_eq!(stage.nodes[0].replica.high_watermark(), Offset(1));
+
+        stage.elect(1, 2, &[1]);
+        stage.append(1).unwrap();
+        stage.sync(1);
+        let unclean = &mut stage.nodes[1].replica;
+        unclean.delete_records(Some(Offset(1)), &mut stage.woken).unwrap();
+        stage.append(1).unwrap();
+        stage.sync(1);
+        for _ in 0..3 {
+            stage.fetch(0);
+            stage.sync(0);
+        }
+        let follower = &stage.nodes[0].replica;
+        assert_eq!(follower.last_stable_offset(), Offset(2));
+        // Without one, it still recognises the producer's retries.
+        assert_eq!(
+            follower.log().producer_epoch(model::ProducerId(1)).is_some(),
+            !is_open
+        );
+    }
+}
+
+#[test]
 fn a_follower_that_diverged_below_the_leaders_start_joins_only_after_dropping_its_records() {
     let mut stage = Stage::new();
     stage.least = 1;
