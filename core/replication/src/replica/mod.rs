@@ -244,7 +244,7 @@ impl<P, F: Clone> Replica<P, F> {
     pub fn may_lack_first_batch(&self, producer_id: ProducerId) -> bool {
         self.leading(None)
             .is_ok_and(|it| !it.followers.is_empty() && it.leader_epoch > LeaderEpoch(0))
-            && self.log.producer_epoch(producer_id).is_none()
+            && !self.log.knows_sequence(producer_id)
     }
 
     /// The log, if this replica serves as the leader in that epoch. Until then, the log may still be replaced.

@@ -347,9 +347,13 @@ impl Log {
         batch: &ProducerBatch,
         origin: Origin,
     ) -> Result<Option<ProducedBatch>, AppendError> {
+        let id = batch.producer_id;
         let judge = match origin {
+            Origin::Client if !self.knows_sequence(id) && self.producer_epoch(id) == Some(batch.epoch) => {
+                Judge::Epochs
+            }
             Origin::Client => Judge::Client,
-            Origin::Coordinator | Origin::Raft => Judge::Coordinator,
+            Origin::Coordinator | Origin::Raft => Judge::Epochs,
         };
         if let Some(known) = self
             .producers

@@ -223,6 +223,13 @@ impl Log {
         self.producers.epoch(producer_id)
     }
 
+    /// Whether the sequence number that a producer continues with is known. A marker tells none, if the batches before it may
+    /// have been deleted (rule 25).
+    pub fn knows_sequence(&self, producer_id: ProducerId) -> bool {
+        self.producers.oldest_offset(producer_id).is_some()
+            || self.view.earliest_offset() == Offset::ZERO && self.producers.epoch(producer_id).is_some()
+    }
+
     /// Where the oldest of a producer's last five batches ends.
     pub fn oldest_producer_offset(&self, producer_id: ProducerId) -> Option<Offset> {
         self.producers.oldest_offset(producer_id)

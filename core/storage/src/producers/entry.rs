@@ -105,8 +105,8 @@ pub(crate) enum BatchKind {
 pub(crate) enum Judge {
     /// A client's batch: epoch and sequence are checked.
     Client,
-    /// A coordinator's batch: the epochs are checked.
-    Coordinator,
+    /// A coordinator's batch, or a client's that follows a marker and may follow deleted batches: only the epochs are checked.
+    Epochs,
     /// From the log of a leader, or our own: it stands.
     Log,
 }

@@ -44,7 +44,7 @@ fn marker(epoch: i16, coordinator_epoch: i32, offset: i64, kind: ControlRecordTy
 
 fn append(producers: &mut Producers, batch: ProducerBatch) -> Result<Vec<AbortedTransaction>, ErrorCode> {
     let judge = if matches!(batch.kind, BatchKind::Marker(_)) {
-        Judge::Coordinator
+        Judge::Epochs
     } else {
         Judge::Client
     };

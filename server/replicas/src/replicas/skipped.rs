@@ -19,12 +19,15 @@ pub(super) struct Skipped {
 }
 
 impl HostedPartition {
+    /// Whether the log checks a producer's sequence numbers itself.
+    pub fn knows_sequence(&self, producer_id: ProducerId) -> bool {
+        self.with(|replica, _| replica.log().knows_sequence(producer_id)) == Some(true)
+    }
+
     /// A batch was refused with a retriable error.
     pub fn refused_for_now(&self, batch: Sequence) {
         let mut refused = self.skipped.refused.lock();
-        refused.note(batch, steady_ms(), || {
-            self.producer_epoch(batch.producer_id).is_some()
-        });
+        refused.note(batch, steady_ms(), || self.knows_sequence(batch.producer_id));
         self.skipped.has_any.store(true, Ordering::Release);
     }
 
@@ -34,9 +37,7 @@ impl HostedPartition {
             return None;
         }
         let mut refused = self.skipped.refused.lock();
-        let earlier = refused.overtakes(batch, steady_ms(), || {
-            self.producer_epoch(batch.producer_id).is_some()
-        });
+        let earlier = refused.overtakes(batch, steady_ms(), || self.knows_sequence(batch.producer_id));
         self.skipped.has_any.store(!refused.is_empty(), Ordering::Release);
         earlier
     }

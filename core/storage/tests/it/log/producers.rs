@@ -116,6 +116,25 @@ fn case_22_a_producer_that_expired_may_go_on_with_any_sequence() {
 }
 
 #[test]
+fn a_producer_whose_batches_may_have_been_deleted_goes_on_after_its_marker() {
+    let disk = SimDisk::new(1);
+    let mut log = create(&disk, small());
+    append_marker(&mut log, &marker(1, ControlRecordType::Commit));
+    let next = transactional(1, 7, &["a"]);
+    assert_eq!(code(&mut log, &next), ErrorCode::OutOfOrderSequenceNumber);
+
+    log.begin_alone(Offset(7), NOW).unwrap();
+    append_marker(&mut log, &marker(1, ControlRecordType::Commit));
+    log.close().unwrap();
+    let (mut log, _) = reopen(&disk, small(), Shutdown::Clean, 0);
+    let new_epoch = produced(1, 1, 7, &["a"]);
+    assert_eq!(code(&mut log, &new_epoch), ErrorCode::OutOfOrderSequenceNumber);
+    assert_eq!(append(&mut log, &next).first_offset, Offset(8));
+    let skipping = transactional(1, 9, &["b"]);
+    assert_eq!(code(&mut log, &skipping), ErrorCode::OutOfOrderSequenceNumber);
+}
+
+#[test]
 fn rules_29_and_37_the_stable_offset_stops_at_an_open_transaction() {
     let mut log = create(&SimDisk::new(1), small());
     append(&mut log, &batch(&["plain"]));

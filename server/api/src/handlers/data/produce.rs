@@ -415,7 +415,7 @@ impl Append {
         let skips_zero = transaction.is_some()
             && self.guide.version >= JOINING_VERSION
             && batch.first != 0
-            && partition.producer_epoch(batch.producer_id).is_none();
+            && !partition.knows_sequence(batch.producer_id);
         match skips_zero.then_some(0).or_else(|| partition.overtakes(batch)) {
             Some(expected) => Err(AppendError::OutOfOrderSequence {
                 producer_id: batch.producer_id,

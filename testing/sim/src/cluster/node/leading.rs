@@ -45,8 +45,7 @@ impl Node {
             self.may_be_fenced(now_ms) || self.to_load.iter().any(|it| !it.delta.topics.is_empty());
         let (unhosted, orders) = (&mut self.unhosted_batches, &mut self.orders);
         let result = self.logs.with(key, |hosted, woken| {
-            let is_known =
-                sequence.is_some_and(|it| hosted.replica.log().producer_epoch(it.producer_id).is_some());
+            let is_known = sequence.is_some_and(|it| hosted.replica.log().knows_sequence(it.producer_id));
             let earlier = sequence.and_then(|it| unhosted.take(hash, it.producer_id, now_ms));
             earlier
                 .into_iter()
