@@ -16,10 +16,11 @@ use harness::script::Script;
 
 use crate::tiered;
 
-/// What is kept for days by default expires within the warm-up, so that only a leak keeps growing.
+/// What is kept for days by default expires within the warm-up, so that only a leak keeps growing. Segments roll too: until
+/// then, each of the internal topics' partitions collects up to 512 index entries in memory.
 const SETTINGS: &str = "default.replication.factor=3\nmin.insync.replicas=2\ngroup.initial.rebalance.delay.ms=0\n\
     offsets.retention.minutes=5\noffsets.retention.check.interval.ms=30000\n\
-    transactional.id.expiration.ms=300000\n\
+    transactional.id.expiration.ms=300000\nlog.roll.ms=300000\nmetadata.log.segment.ms=300000\n\
     producer.id.expiration.ms=300000\nproducer.id.expiration.check.interval.ms=30000";
 
 /// Each figure, and the factor by which it may grow. The first three are the highest of any node.
