@@ -172,8 +172,7 @@ impl Manifest {
     /// Whether a log continues it. One epoch has one leader, so logs that agree in the epoch of an offset agree up to there.
     pub fn is_prefix_of(&self, log: &LogReader) -> bool {
         let agrees = |last| match log.epoch_of(Offset(self.end.0.saturating_sub(1))) {
-            // The list is ahead of `last_epoch` in a compacted gap, if its writers disagreed on that.
-            Some(own) => own == last || self.epochs.last().is_some_and(|it| it.leader_epoch == own),
+            Some(own) => own == last,
             // The log starts later. An older epoch there belongs to a history that an unclean election replaced.
             None => !starts_before_epoch(log, last),
         };
@@ -194,7 +193,9 @@ impl Manifest {
                 self.epochs.push(*epoch);
             }
         }
-        (self.end, self.last_epoch) = (end, log.epoch_of(Offset(end.0 - 1)));
+        // In a compacted gap, an earlier writer may have known a later epoch.
+        let own = log.epoch_of(Offset(end.0 - 1));
+        (self.end, self.last_epoch) = (end, own.and(own.max(self.last_epoch)));
     }
 
     /// Appends a segment that was uploaded from a log.

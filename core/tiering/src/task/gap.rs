@@ -1,7 +1,7 @@
 //! Compares a log with a manifest whose last offset it has in another leader epoch.
 //!
-//! A replica that fetched a compacted log starts each epoch at its first remaining batch. That may be later than on the other
-//! replicas, but never earlier. So the histories differ only if one has a batch where the other is already in a later epoch.
+//! A replica that fetches a log that Kafka has compacted starts each epoch at its first remaining batch. That may be later than
+//! on the other replicas, but never earlier. So histories differ only if one has a batch where the other is in a later epoch.
 
 use std::cmp::Ordering;
 

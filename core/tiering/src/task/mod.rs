@@ -142,8 +142,8 @@ pub struct Task {
     view: Arc<View>,
     has_view: bool,
     access: Access,
-    /// An end of the manifest that the log was found to continue, although it has another epoch there.
-    gap_end: Option<Offset>,
+    /// An end of the manifest that the log is known to continue, even if it has another epoch there.
+    continued_end: Option<Offset>,
     /// A segment that waits for [`Step::Commit`].
     staged: Option<RemoteSegment>,
     pass: Option<Box<Pass>>,
@@ -182,7 +182,7 @@ impl Task {
             limits,
             random: Random::new(seed),
             access: Access::Unknown,
-            gap_end: None,
+            continued_end: None,
             staged: None,
             pass: None,
             lookahead: None,
@@ -266,7 +266,9 @@ impl Task {
     fn matches(&self, log: &storage::LogReader) -> bool {
         match self.tier.is_read_replica {
             true => log.log_end_offset() == self.view.manifest.end,
-            false => self.view.manifest.is_prefix_of(log) || self.gap_end == Some(self.view.manifest.end),
+            false => {
+                self.view.manifest.is_prefix_of(log) || self.continued_end == Some(self.view.manifest.end)
+            }
         }
     }
 
@@ -296,6 +298,9 @@ impl Task {
                 end: self.view.manifest.end,
             }),
         };
+        if matches!(step, Step::Commit | Step::Trim(_)) && result.is_ok() {
+            self.continued_end = Some(self.view.manifest.end);
+        }
         self.finish(&step, result.as_ref().err(), now_ms, due_ms);
         result
     }
@@ -456,7 +461,7 @@ impl Task {
             && !leader.log.has_unfinished_full_truncation()
             && self.differs_only_in_gaps(bucket, log).await?
         {
-            self.gap_end = Some(self.view.manifest.end);
+            self.continued_end = Some(self.view.manifest.end);
         }
         // The store may still apply a write of the task that wrote this manifest.
         self.sweeps_twice |= self.view.manifest.counter > 0;

@@ -33,21 +33,27 @@ fn replica(gap: Gap, records: &[(i64, i32)]) -> Leader {
     leader
 }
 
-/// A bucket whose manifest ends at offset 8, as if the cleaner had left a segment that ends there.
-fn uploaded(gap: Gap, records: &[(i64, i32)]) -> Flaky {
-    let (bucket, mut leader) = (Flaky::default(), replica(gap, records));
-    leader.elect(5, |_| {});
+/// Uploads offsets as if the cleaner had left a segment that ends there.
+fn upload(leader: &mut Leader, bucket: &Flaky, offsets: std::ops::Range<i64>) {
+    let offsets = Offset(offsets.start)..Offset(offsets.end);
     leader.sync();
     for step in [
         Step::Load,
         Step::Fence,
-        Step::Upload(Offset(0)..Offset(8)),
+        Step::Upload(offsets.clone()),
         Step::Commit,
     ] {
         let state = leader.replica.tier_leader(NOW).unwrap();
-        ready(leader.task.run(step, &bucket, &state, NOW)).unwrap();
+        ready(leader.task.run(step, bucket, &state, NOW)).unwrap();
     }
-    assert_eq!(bucket.manifest().end, Offset(8));
+    assert_eq!(bucket.manifest().end, offsets.end);
+}
+
+/// A bucket whose manifest ends at offset 8.
+fn uploaded(gap: Gap, records: &[(i64, i32)]) -> Flaky {
+    let (bucket, mut leader) = (Flaky::default(), replica(gap, records));
+    leader.elect(5, |_| {});
+    upload(&mut leader, &bucket, 0..8);
     bucket
 }
 
@@ -95,6 +101,20 @@ fn a_batch_of_an_earlier_epoch_than_the_other_history_has_there_is_a_divergence(
             "{held:?}: {error:?}"
         );
     }
+}
+
+#[test]
+fn a_leader_with_the_earlier_epoch_in_a_gap_does_not_hide_the_later_one() {
+    let records = [(0, 0), (1, 0), (12, 2)];
+    let (bucket, mut second) = (uploaded(Gap::Later, &records), replica(Gap::Earlier, &records));
+    second.elect(6, |_| {});
+    upload(&mut second, &bucket, 8..12);
+    assert!(second.step(&bucket).is_none_or(|it| it.is_ok()));
+
+    let mut deposed = replica(Gap::Later, &Vec::from_iter((0..15).map(|offset| (offset, 0))));
+    deposed.elect_uncleanly(7);
+    deposed.settle(&bucket);
+    assert_eq!(deposed.replica.log().epoch_of(Offset(11)), Some(LeaderEpoch(2)));
 }
 
 #[test]
