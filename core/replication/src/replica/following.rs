@@ -181,7 +181,8 @@ impl<P, F: Clone> Replica<P, F> {
         // An unclean election replaces committed records too. Their producer state is worth keeping, unless it blocks consumers.
         let may_differ = || {
             self.high_watermark < end
-                || self.log.earliest_offset() < end && !self.log.open_transactions().is_empty()
+                || self.log.latest_epoch() != Some(following.leader_epoch)
+                    && !self.log.open_transactions().is_empty()
         };
         end == marks.log_start_offset
             && may_differ()

@@ -753,7 +753,7 @@ fn uncommitted_records_of_an_earlier_epoch_that_end_where_the_leader_begins_are_
 
 #[test]
 fn an_open_transaction_that_ends_where_an_unclean_leader_begins_is_not_kept() {
-    for is_open in [false, true] {
+    for (is_open, deleted) in [(false, 0), (true, 0), (true, 1)] {
         let mut stage = Stage::new();
         stage.least = 1;
         stage.elect(0, 1, &[0]);
@@ -766,7 +766,11 @@ fn an_open_transaction_that_ends_where_an_unclean_leader_begins_is_not_kept() {
             .append(&sent, Origin::Client, Acks::All, NOW, &mut stage.woken)
             .unwrap();
         stage.sync(0);
-        assert_eq!(stage.nodes[0].replica.high_watermark(), Offset(1));
+        let first = &mut stage.nodes[0].replica;
+        assert_eq!(first.high_watermark(), Offset(1));
+        first
+            .delete_records(Some(Offset(deleted)), &mut stage.woken)
+            .unwrap();
 
         stage.elect(1, 2, &[1]);
         stage.append(1).unwrap();
