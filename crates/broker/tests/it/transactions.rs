@@ -12,6 +12,7 @@ use wire::messages::add_partitions_to_txn::{
     AddPartitionsToTxnRequest, AddPartitionsToTxnTopic, AddPartitionsToTxnTransaction,
 };
 use wire::messages::create_topics::{CreatableReplicaAssignment, CreatableTopic, CreateTopicsRequest};
+use wire::messages::delete_records::{DeleteRecordsPartition, DeleteRecordsRequest, DeleteRecordsTopic};
 use wire::messages::delete_topics::DeleteTopicsRequest;
 use wire::messages::describe_producers::{DescribeProducersRequest, TopicRequest};
 use wire::messages::end_txn::EndTxnRequest;
@@ -530,6 +531,32 @@ fn a_transaction_of_the_second_protocol_begins_with_sequence_zero() {
     );
     writer.sequence = 0;
     assert_eq!([writer.send(13, "first"), writer.send(13, "second")], [0, 0]);
+}
+
+#[test]
+fn after_a_marker_in_a_log_with_deleted_records_only_the_second_protocol_needs_sequence_zero() {
+    let (node, mut client, topic) = start();
+    let mut new = Writer::new(&node, topic, "w");
+    assert_eq!([new.send(13, "a"), new.end(5, true)], [0, 0]);
+    let request = DeleteRecordsRequest {
+        topics: vec![DeleteRecordsTopic {
+            name: "t".into(),
+            partitions: vec![DeleteRecordsPartition {
+                partition_index: 0,
+                offset: 1,
+            }],
+        }],
+        timeout_ms: 10_000,
+    };
+    assert_eq!(client.call(2, &request).topics[0].partitions[0].low_watermark, 1);
+    new.sequence = 1;
+    assert_eq!(new.send(13, "early"), ErrorCode::OutOfOrderSequenceNumber.code());
+
+    let mut old = Writer::new(&node, topic, "old");
+    assert_eq!(old.mark(old.epoch, 0), [0, 0]);
+    old.add_partition();
+    old.sequence = 7;
+    assert_eq!(old.send(11, "b"), 0);
 }
 
 #[test]
