@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use model::{LeaderEpoch, Offset};
-use storage::{EpochStart, FirstBatch, LogReader};
+use storage::{EpochStart, FirstBatch, LogReader, ReadError};
 use wire::records::{BatchHeader, batches};
 
 use crate::names::{Name, PartitionDir};
@@ -184,6 +184,10 @@ impl Manifest {
         if end <= self.end {
             return;
         }
+        // Any history can continue an empty manifest without a last epoch.
+        if self.start == self.end && self.last_epoch.is_none() {
+            self.epochs.clear();
+        }
         for epoch in log.epoch_starts().iter().filter(|it| it.start_offset < end) {
             if self
                 .epochs
@@ -270,17 +274,20 @@ fn starts_before_epoch(log: &LogReader, epoch: LeaderEpoch) -> bool {
     log.epoch_starts()
         .first()
         .is_some_and(|it| it.leader_epoch < epoch)
-        && first_batch_from(log, Offset::ZERO).is_some_and(|it| it.leader_epoch < epoch)
+        && matches!(first_batch_from(log, Offset::ZERO), Ok(Some(it)) if it.leader_epoch < epoch)
 }
 
-/// The first local batch that reaches an offset, if there is a readable one.
-pub(crate) fn first_batch_from(log: &LogReader, offset: Offset) -> Option<BatchHeader> {
+/// The first local batch that reaches an offset, if there is an intact one.
+pub(crate) fn first_batch_from(log: &LogReader, offset: Offset) -> Result<Option<BatchHeader>, ReadError> {
     let read = log.read(
         offset.max(log.log_start_offset()),
         1,
         log.log_end_offset(),
         FirstBatch::Whole,
     );
-    let batch = batches(&read.ok()?.records.to_bytes().ok()?).next()?.ok()?;
-    Some(*batch.header())
+    match read.and_then(|it| it.records.to_bytes().map_err(ReadError::Disk)) {
+        Ok(bytes) => Ok(batches(&bytes).next().and_then(|it| Some(*it.ok()?.header()))),
+        Err(error @ ReadError::Disk(_)) => Err(error),
+        Err(_) => Ok(None),
+    }
 }

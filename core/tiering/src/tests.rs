@@ -302,6 +302,15 @@ impl Leader {
         self.replica.set_log_config(Arc::new(config()));
     }
 
+    /// Runs these steps, whichever the task would choose.
+    fn run(&mut self, bucket: &Flaky, steps: impl IntoIterator<Item = Step>) {
+        self.sync();
+        for step in steps {
+            let leader = self.replica.tier_leader(self.now_ms).unwrap();
+            ready(self.task.run(step, bucket, &leader, self.now_ms)).unwrap();
+        }
+    }
+
     /// Runs the next step, if there is one.
     fn step(&mut self, bucket: &Flaky) -> Option<Result<Done, TierError>> {
         self.sync();

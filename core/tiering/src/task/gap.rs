@@ -4,6 +4,7 @@
 //! on the other replicas, but never earlier. So histories differ only if one has a batch where the other is in a later epoch.
 
 use std::cmp::Ordering;
+use std::ops::Range;
 
 use model::{LeaderEpoch, Offset};
 use storage::{EpochStart, LogReader};
@@ -12,7 +13,7 @@ use wire::records::entries;
 use super::Task;
 use crate::bucket::Bucket;
 use crate::error::TierError;
-use crate::manifest::first_batch_from;
+use crate::manifest::{Writer, first_batch_from};
 
 fn epoch_before(epochs: &[EpochStart], end: Offset) -> Option<EpochStart> {
     epochs.iter().rfind(|it| it.start_offset < end).copied()
@@ -36,6 +37,9 @@ impl Task {
         if end > log.log_end_offset() {
             return Ok(false);
         }
+        let Some(first) = first_batch_from(log, Offset::ZERO)? else {
+            return Ok(false);
+        };
         while let Some((remote, local)) =
             epoch_before(remote_epochs, end).zip(epoch_before(local_epochs, end))
         {
@@ -43,7 +47,7 @@ impl Task {
                 Ordering::Equal => return Ok(true),
                 Ordering::Less => {
                     let from = start_above(remote_epochs, local.leader_epoch, end);
-                    let next = first_batch_from(log, from);
+                    let next = first_batch_from(log, from)?;
                     (
                         from,
                         next.is_some_and(|it| {
@@ -51,17 +55,12 @@ impl Task {
                         }),
                     )
                 }
+                // A follower gives a gap at the start of its log to the epoch behind it.
+                Ordering::Greater if first.base_offset >= end => return Ok(true),
                 Ordering::Greater => {
-                    let from = start_above(local_epochs, remote.leader_epoch, end);
-                    let next = match self.first_remote_batch_from(bucket, from).await {
-                        // One bad object must not keep the partition offline.
-                        Err(error) if !error.is_transient() => return Ok(false),
-                        next => next?,
-                    };
-                    (
-                        from,
-                        remote.start_offset < from && next.is_none_or(|it| it >= end),
-                    )
+                    let from = start_above(local_epochs, remote.leader_epoch, end).max(first.base_offset);
+                    let is_known = remote.start_offset < from && self.uploader_follows(local.leader_epoch);
+                    (from, is_known && self.has_remote_gap(bucket, from..end).await?)
                 }
             };
             if !is_gap {
@@ -70,6 +69,22 @@ impl Task {
             end = from;
         }
         Ok(end < manifest.end)
+    }
+
+    /// Whether the last segment was uploaded in an epoch or after it. The records of a later epoch were not compacted away there:
+    /// an unclean leader has acknowledged them.
+    fn uploader_follows(&self, leader_epoch: LeaderEpoch) -> bool {
+        let (term, last) = (self.tier.term, self.view.manifest.segments.last());
+        last.is_some_and(|it| it.writer() >= Writer { term, leader_epoch })
+    }
+
+    /// Whether the bucket covers these offsets, and has no batch among them.
+    async fn has_remote_gap(&self, bucket: &dyn Bucket, offsets: Range<Offset>) -> Result<bool, TierError> {
+        match self.first_remote_batch_from(bucket, offsets.start).await {
+            // One bad object must not keep the partition offline.
+            Err(error) if !error.is_transient() => Ok(false),
+            next => Ok(next?.is_none_or(|it| it >= offsets.end) && self.view.manifest.start <= offsets.start),
+        }
     }
 
     /// The last offset of the first batch in the bucket that reaches an offset.

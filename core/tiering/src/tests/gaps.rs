@@ -36,16 +36,15 @@ fn replica(gap: Gap, records: &[(i64, i32)]) -> Leader {
 /// Uploads offsets as if the cleaner had left a segment that ends there.
 fn upload(leader: &mut Leader, bucket: &Flaky, offsets: std::ops::Range<i64>) {
     let offsets = Offset(offsets.start)..Offset(offsets.end);
-    leader.sync();
-    for step in [
-        Step::Load,
-        Step::Fence,
-        Step::Upload(offsets.clone()),
-        Step::Commit,
-    ] {
-        let state = leader.replica.tier_leader(NOW).unwrap();
-        ready(leader.task.run(step, bucket, &state, NOW)).unwrap();
-    }
+    leader.run(
+        bucket,
+        [
+            Step::Load,
+            Step::Fence,
+            Step::Upload(offsets.clone()),
+            Step::Commit,
+        ],
+    );
     assert_eq!(bucket.manifest().end, offsets.end);
 }
 
@@ -115,6 +114,47 @@ fn a_leader_with_the_earlier_epoch_in_a_gap_does_not_hide_the_later_one() {
     deposed.elect_uncleanly(7);
     deposed.settle(&bucket);
     assert_eq!(deposed.replica.log().epoch_of(Offset(11)), Some(LeaderEpoch(2)));
+}
+
+#[test]
+fn records_that_an_unclean_leader_has_acknowledged_are_no_gap() {
+    let (bucket, mut new) = (
+        uploaded(Gap::Earlier, &[(0, 0), (1, 0), (8, 0)]),
+        Leader::new(config(), 2),
+    );
+    new.elect(6, |_| {});
+    new.add(8);
+    assert!(matches!(new.work(&bucket), Some(TierError::Diverged { .. })));
+    assert_eq!(new.starts(), (0, 0));
+}
+
+#[test]
+fn the_epoch_of_a_gap_at_the_start_of_a_log_is_no_divergence() {
+    for first in [5, 8] {
+        let bucket = uploaded(Gap::Earlier, &[(0, 0), (1, 0), (8, 2), (9, 2)]);
+        let mut leader = replica(Gap::Earlier, &[(first, 2), (9, 2)]);
+        assert_eq!(leader.replica.log().epoch_of(Offset(0)), Some(LeaderEpoch(2)));
+        leader.elect(6, |_| {});
+        leader.settle(&bucket);
+        assert_eq!(bucket.manifest().end, Offset(10));
+    }
+}
+
+#[test]
+fn an_unclean_leader_keeps_its_log_while_that_cannot_be_read() {
+    let records = [(0, 0), (1, 0), (8, 1), (9, 1)];
+    let (bucket, mut leader) = (uploaded(Gap::Later, &records), replica(Gap::Earlier, &records));
+    leader.elect_uncleanly(6);
+    leader.sync();
+    leader.disk.set_faults(SimFaults {
+        read_errors: 1_000_000,
+        ..SimFaults::default()
+    });
+    leader.step(&bucket).unwrap().unwrap();
+    assert!(leader.step(&bucket).unwrap().is_err());
+    leader.disk.set_faults(SimFaults::default());
+    leader.settle(&bucket);
+    assert_eq!(leader.consume(&bucket), [0, 1, 8, 9]);
 }
 
 #[test]

@@ -203,6 +203,32 @@ fn a_log_that_starts_after_the_manifest_continues_it_only_without_an_older_epoch
     }
 }
 
+#[test]
+fn an_unclean_leader_that_continues_an_emptied_manifest_replaces_its_epochs() {
+    let [mut old, mut trimming, mut longer, mut empty] =
+        [0, 0, 8, 0].map(|records| Leader::new(config(), records));
+    let bucket = Flaky::default();
+    for (leader, records) in [(&mut old, 4), (&mut trimming, 7)] {
+        leader.elect(1, |_| {});
+        leader.add(records);
+    }
+    old.settle(&bucket);
+    trimming.delete_untiered(6);
+    trimming.elect(2, |_| {});
+    trimming.run(&bucket, [Step::Load, Step::Fence, Step::Trim(Offset(6))]);
+    assert_eq!(
+        (bucket.manifest().end, bucket.manifest().last_epoch),
+        (Offset(6), None)
+    );
+
+    longer.elect_uncleanly(3);
+    longer.settle(&bucket);
+    empty.elect_uncleanly(4);
+    empty.settle(&bucket);
+    assert_eq!(empty.replica.log().epoch_of(Offset(7)), Some(LeaderEpoch(0)));
+    assert_eq!(empty.consume(&bucket), [6, 7]);
+}
+
 /// KAFKA-15351, KAFKA-15352, KAFKA-16146. `tests/it/tiered.rs` of the CLI restarts a broker.
 #[test]
 fn the_start_rises_before_objects_are_deleted_and_a_new_leader_takes_it_from_the_manifest() {
