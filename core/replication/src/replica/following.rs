@@ -178,7 +178,7 @@ impl<P, F: Clone> Replica<P, F> {
     fn cannot_be_compared(&self, following: Following, records: &Bytes, marks: LeadersMarks) -> bool {
         let end = self.log.log_end_offset();
         let mut sent = batches(records).map_while(Result::ok);
-        // An unclean election replaces committed records too. Their producer state is worth keeping, unless it blocks consumers.
+        // An unclean election replaces committed records too. That matters only if a transaction among them blocks consumers.
         let may_differ = || {
             self.high_watermark < end
                 || self.log.latest_epoch() != Some(following.leader_epoch)

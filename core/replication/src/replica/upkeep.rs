@@ -5,7 +5,9 @@ use std::io;
 use std::sync::Arc;
 
 use model::Offset;
-use storage::{AnnouncedCut, CutTicket, DeletedSegments, LogConfig, LogToClean, StagedResumePoint};
+use storage::{
+    AnnouncedCut, CutTicket, DeletedSegments, LogConfig, LogToClean, ReadError, StagedResumePoint,
+};
 
 use super::super::error::CutRefused;
 use super::super::waits::Woken;
@@ -172,7 +174,15 @@ impl<P, F: Clone> Replica<P, F> {
         woken: &mut Vec<Woken<P, F>>,
     ) -> Result<(), CutRefused> {
         self.check_cuttable()?;
-        let restarted = self.log.restart_at(ticket, offset, now_ms);
+        let restarted = match offset == self.log.log_end_offset() && offset == self.high_watermark {
+            // No committed record is skipped, so the producers may continue from what is known of them.
+            true => self
+                .log
+                .end_without_transactions()
+                .map_err(ReadError::Disk)
+                .and_then(|state| self.log.resume_at(ticket, &state, now_ms)),
+            false => self.log.restart_at(ticket, offset, now_ms),
+        };
         self.was_cut(woken);
         Ok(restarted?)
     }

@@ -219,6 +219,20 @@ impl LogToTier {
 }
 
 impl Log {
+    /// The state for a restart at the log end that keeps the producers' sequence numbers, but no open transaction.
+    pub fn end_without_transactions(&self) -> io::Result<RemoteState> {
+        let mut producers = self.producers.clone();
+        producers.close_transactions();
+        Ok(RemoteState {
+            log_start_offset: self.view.log_end_offset,
+            offset: self.view.log_end_offset,
+            epochs: Vec::new(),
+            producers: encode_snapshot(&producers.known())
+                .map_err(io::Error::other)?
+                .into(),
+        })
+    }
+
     /// What an upload, or a follower that starts from the bucket, needs of the log.
     pub fn to_tier(&self) -> LogToTier {
         LogToTier {

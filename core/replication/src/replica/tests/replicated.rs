@@ -785,11 +785,8 @@ fn an_open_transaction_that_ends_where_an_unclean_leader_begins_is_not_kept() {
         }
         let follower = &stage.nodes[0].replica;
         assert_eq!(follower.last_stable_offset(), Offset(2));
-        // Without one, it still recognises the producer's retries.
-        assert_eq!(
-            follower.log().producer_epoch(model::ProducerId(1)).is_some(),
-            !is_open
-        );
+        // The election may have been clean, and the producer may go on.
+        assert!(follower.log().knows_sequence(model::ProducerId(1)));
     }
 }
 
