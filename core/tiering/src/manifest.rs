@@ -194,7 +194,12 @@ impl Manifest {
                 .last()
                 .is_none_or(|last| last.leader_epoch < epoch.leader_epoch)
             {
-                self.epochs.push(*epoch);
+                // The log may start it in a gap where the bucket has batches of an earlier one.
+                let floor = self.last_epoch.map_or(Offset::ZERO, |_| self.end);
+                self.epochs.push(EpochStart {
+                    start_offset: epoch.start_offset.max(floor),
+                    ..*epoch
+                });
             }
         }
         // In a compacted gap, an earlier writer may have known a later epoch.

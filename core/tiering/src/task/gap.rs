@@ -55,12 +55,15 @@ impl Task {
                         }),
                     )
                 }
+                Ordering::Greater if !self.uploader_follows(local.leader_epoch) => return Ok(false),
                 // A follower gives a gap at the start of its log to the epoch behind it.
                 Ordering::Greater if first.base_offset >= end => return Ok(true),
                 Ordering::Greater => {
                     let from = start_above(local_epochs, remote.leader_epoch, end).max(first.base_offset);
-                    let is_known = remote.start_offset < from && self.uploader_follows(local.leader_epoch);
-                    (from, is_known && self.has_remote_gap(bucket, from..end).await?)
+                    (
+                        from,
+                        remote.start_offset < from && self.has_remote_gap(bucket, from..end).await?,
+                    )
                 }
             };
             if !is_gap {

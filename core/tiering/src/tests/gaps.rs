@@ -129,6 +129,14 @@ fn records_that_an_unclean_leader_has_acknowledged_are_no_gap() {
 }
 
 #[test]
+fn a_gap_at_the_start_of_a_log_does_not_excuse_an_epoch_after_the_uploaders() {
+    let bucket = uploaded(Gap::Earlier, &[(0, 0), (1, 0), (8, 0)]);
+    let mut leader = replica(Gap::Earlier, &[(8, 6), (9, 6)]);
+    leader.elect(7, |_| {});
+    assert!(matches!(leader.work(&bucket), Some(TierError::Diverged { .. })));
+}
+
+#[test]
 fn the_epoch_of_a_gap_at_the_start_of_a_log_is_no_divergence() {
     for first in [5, 8] {
         let bucket = uploaded(Gap::Earlier, &[(0, 0), (1, 0), (8, 2), (9, 2)]);
@@ -136,7 +144,8 @@ fn the_epoch_of_a_gap_at_the_start_of_a_log_is_no_divergence() {
         assert_eq!(leader.replica.log().epoch_of(Offset(0)), Some(LeaderEpoch(2)));
         leader.elect(6, |_| {});
         leader.settle(&bucket);
-        assert_eq!(bucket.manifest().end, Offset(10));
+        let starts = Vec::from_iter(bucket.manifest().epochs.iter().map(|it| it.start_offset.0));
+        assert_eq!((starts, bucket.manifest().end), (vec![0, 8], Offset(10)));
     }
 }
 
