@@ -141,6 +141,8 @@ impl<P, F: Clone> Replica<P, F> {
             return Err(FollowRefused::LaterEpoch { found, following });
         }
         if self.cannot_be_compared(asked.0, records, marks) {
+            // A crash during the truncation leaves the log at its start, which must not be below committed offsets.
+            self.log.set_log_start_offset(self.high_watermark);
             return Err(FollowRefused::Uncompared(marks.log_start_offset));
         }
         if self.may_have_missed_deletions(asked.0, records, marks, now_ms)

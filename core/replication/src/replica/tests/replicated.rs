@@ -791,6 +791,35 @@ fn an_open_transaction_that_ends_where_an_unclean_leader_begins_is_not_kept() {
 }
 
 #[test]
+fn a_follower_that_drops_an_open_transaction_restarts_without_lowering_its_checkpoints() {
+    let mut stage = Stage::new();
+    stage.least = 1;
+    stage.elect(0, 1, &[0]);
+    let sent = batch(producer(1, 0).transactional(), &[NOW]);
+    let first = &mut stage.nodes[0].replica;
+    first
+        .append(&sent, Origin::Client, Acks::All, NOW, &mut stage.woken)
+        .unwrap();
+    stage.sync(0);
+    stage.elect(1, 2, &[0, 1]);
+    let follower = &mut stage.nodes[0].replica;
+    let asked = follower.follower_position().unwrap().asked();
+    let marks = LeadersMarks {
+        tier: None,
+        age_ms: 0,
+        high_watermark: Offset(1),
+        log_start_offset: Offset(1),
+    };
+    let appended = follower.append_fetched(asked, &bytes::Bytes::new(), marks, NOW, &mut stage.woken);
+    assert!(matches!(
+        appended,
+        Err(crate::FollowRefused::Uncompared(Offset(1)))
+    ));
+    let _announced = follower.announce_restart(Offset(1)).unwrap();
+    assert_eq!(follower.high_watermark_to_note(), Offset(1));
+}
+
+#[test]
 fn a_follower_that_diverged_below_the_leaders_start_joins_only_after_dropping_its_records() {
     let mut stage = Stage::new();
     stage.least = 1;
