@@ -135,6 +135,7 @@ pub struct Lifecycle {
     id: BrokerId,
     epoch: BrokerEpoch,
     heartbeat_interval_ms: i64,
+    session_timeout_ms: i64,
     pending: Pending,
     intent: Intent,
     shutdown_since_ms: Option<i64>,
@@ -143,6 +144,8 @@ pub struct Lifecycle {
     unfenced_ms: Option<i64>,
     /// When the first heartbeat since then failed, or found the broker fenced.
     interrupted_ms: Option<i64>,
+    /// Heartbeats that are sent earlier do not renew the session.
+    renewable_ms: i64,
     /// The doubts that a controller accepted last, and when.
     doubted: Option<(Vec<PartitionKey>, i64)>,
     /// Directories that are online again, and may hold partitions without a leader.
@@ -151,17 +154,25 @@ pub struct Lifecycle {
 
 impl Lifecycle {
     /// Starts once [`has_registration`] holds.
-    pub fn new(id: BrokerId, epoch: BrokerEpoch, heartbeat_interval_ms: i64, now_ms: i64) -> Lifecycle {
+    pub fn new(
+        id: BrokerId,
+        epoch: BrokerEpoch,
+        heartbeat_interval_ms: i64,
+        session_timeout_ms: i64,
+        now_ms: i64,
+    ) -> Lifecycle {
         Lifecycle {
             id,
             epoch,
             heartbeat_interval_ms,
+            session_timeout_ms,
             pending: Pending::Sleep,
             intent: Intent::Serve,
             shutdown_since_ms: None,
             accepted_ms: now_ms,
             unfenced_ms: None,
             interrupted_ms: None,
+            renewable_ms: now_ms,
             doubted: None,
             returned: BTreeSet::new(),
         }
@@ -169,8 +180,8 @@ impl Lifecycle {
 
     /// Until when the broker assumes that it is unfenced: one timeout after the last heartbeat was sent that found it so. A
     /// failed heartbeat ends that early, because a controller may take a broken connection for a dead process.
-    pub fn session_end_ms(&self, session_timeout_ms: i64) -> Option<i64> {
-        let end_ms = self.unfenced_ms?.saturating_add(session_timeout_ms);
+    pub fn session_end_ms(&self) -> Option<i64> {
+        let end_ms = self.unfenced_ms?.saturating_add(self.session_timeout_ms);
         Some(end_ms.min(self.interrupted_ms.unwrap_or(i64::MAX)))
     }
 
@@ -341,8 +352,16 @@ impl Lifecycle {
         else {
             return Command::Sleep(RETRY_MS);
         };
+        // The interval may exceed this broker's timeout, if the controller's is longer.
+        let gap_ms = self
+            .session_timeout_ms
+            .max(self.heartbeat_interval_ms.saturating_mul(2));
+        if self.unfenced_ms.is_some() && now_ms.saturating_sub(self.accepted_ms) >= gap_ms {
+            // The controller may have been paused and deposed, and accepts heartbeats until it notices.
+            self.renewable_ms = now_ms.saturating_add(self.session_timeout_ms);
+        }
         self.accepted_ms = now_ms;
-        if !is_fenced {
+        if !is_fenced && sent_ms >= self.renewable_ms {
             (self.unfenced_ms, self.interrupted_ms) = (Some(sent_ms), None);
         }
         match (is_fenced && !broker.is_withdrawn()) || self.intent != Intent::Serve {
@@ -427,32 +446,56 @@ mod tests {
     }
 
     fn lifecycle() -> Lifecycle {
-        Lifecycle::new(BrokerId(1), BrokerEpoch(0), 2_000, 0)
+        Lifecycle::new(BrokerId(1), BrokerEpoch(0), 2_000, 9_000, 0)
     }
 
-    #[test]
-    fn a_session_ends_with_a_failed_heartbeat_and_resumes_with_an_accepted_one() {
+    fn accepted(is_fenced: bool) -> Outcome {
+        Outcome::Heartbeat {
+            is_fenced,
+            should_shut_down: false,
+        }
+    }
+
+    /// The end of the session after each heartbeat.
+    fn session_ends<const N: usize>(mut lifecycle: Lifecycle, rounds: [(i64, Outcome); N]) -> [i64; N] {
         let (image, broker) = (
             image(DIRECTORY_ASSIGNMENT - 1, Vec::new()),
             &mut Broker(Intent::Serve, DIR),
         );
-        let accepted = |is_fenced| Outcome::Heartbeat {
-            is_fenced,
-            should_shut_down: false,
-        };
-        let mut lifecycle = lifecycle();
+        rounds.map(|(now_ms, outcome)| {
+            lifecycle.step(now_ms, Outcome::Done, &image, broker);
+            lifecycle.step(now_ms, outcome, &image, broker);
+            lifecycle.session_end_ms().unwrap()
+        })
+    }
+
+    #[test]
+    fn a_session_ends_with_a_failed_heartbeat_and_resumes_with_an_accepted_one() {
         let rounds = [
             (0, accepted(false)),
             (1, Outcome::Failed),
             (2, accepted(true)),
             (3, accepted(false)),
         ];
-        let ends = rounds.map(|(now_ms, outcome)| {
-            lifecycle.step(now_ms, Outcome::Done, &image, broker);
-            lifecycle.step(now_ms, outcome, &image, broker);
-            lifecycle.session_end_ms(9_000)
-        });
-        assert_eq!(ends, [9_000, 1, 1, 9_003].map(Some));
+        assert_eq!(session_ends(lifecycle(), rounds), [9_000, 1, 1, 9_003]);
+    }
+
+    #[test]
+    fn an_expired_session_is_not_resumed_by_a_controller_that_may_have_been_paused() {
+        let rounds = [0, 12_000, 20_000, 21_000].map(|now_ms| (now_ms, accepted(false)));
+        assert_eq!(session_ends(lifecycle(), rounds), [9_000, 9_000, 9_000, 30_000]);
+    }
+
+    #[test]
+    fn a_late_first_heartbeat_starts_the_session() {
+        assert_eq!(session_ends(lifecycle(), [(12_000, accepted(false))]), [21_000]);
+    }
+
+    #[test]
+    fn heartbeats_renew_a_session_that_is_shorter_than_their_interval() {
+        let lifecycle = Lifecycle::new(BrokerId(1), BrokerEpoch(0), 10_000, 9_000, 0);
+        let rounds = [0, 10_010].map(|now_ms| (now_ms, accepted(false)));
+        assert_eq!(session_ends(lifecycle, rounds), [9_000, 19_010]);
     }
 
     #[test]

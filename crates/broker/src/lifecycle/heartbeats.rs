@@ -44,12 +44,18 @@ impl Heartbeats {
     pub(super) async fn run(mut self) {
         let node = self.node.clone();
         let (id, sessions) = (node.config.node_id, &node.config.sessions);
-        let mut lifecycle = Lifecycle::new(id, self.epoch, sessions.heartbeat_interval_ms, steady_ms());
+        let mut lifecycle = Lifecycle::new(
+            id,
+            self.epoch,
+            sessions.heartbeat_interval_ms,
+            sessions.session_timeout_ms,
+            steady_ms(),
+        );
         let mut outcome = Outcome::Done;
         self.register_controller().await;
         let exit = loop {
             let command = lifecycle.step(steady_ms(), outcome, &node.metadata.image(), &mut self);
-            if let Some(end_ms) = lifecycle.session_end_ms(sessions.session_timeout_ms) {
+            if let Some(end_ms) = lifecycle.session_end_ms() {
                 node.metadata.session_lasts(end_ms);
             }
             outcome = match command {

@@ -158,7 +158,7 @@ impl Node {
                     begin_serving(&dir.log_dir, Some(epoch)).map_err(halt)?;
                 }
                 self.epoch = Some(epoch);
-                let lifecycle = Lifecycle::new(self.id, epoch, HEARTBEAT_MS, now_ms);
+                let lifecycle = Lifecycle::new(self.id, epoch, HEARTBEAT_MS, SESSION_MS, now_ms);
                 self.stage = Stage::Running(Box::new(lifecycle), Some(now_ms));
                 self.orders.push(Order::Happened(Moment::Joined));
                 let image = self.image.clone();
@@ -320,9 +320,7 @@ impl Node {
         let Stage::Running(lifecycle, _) = &self.stage else {
             return true;
         };
-        lifecycle
-            .session_end_ms(SESSION_MS)
-            .is_none_or(|end_ms| end_ms <= now_ms)
+        lifecycle.session_end_ms().is_none_or(|end_ms| end_ms <= now_ms)
     }
 
     /// The watchdog finds a disk stalled for so long.
