@@ -9,6 +9,7 @@ KEY being the place of a partition among all:
     acked MS KEY OFFSET VALUE       a producer was told that the record is there; OFFSET is None where it was not told where,
                                     as for a repetition whose first answer was lost long ago
     failed MS KEY VALUE ERROR       a producer gave up
+    error MS WHAT                   a client raised an exception, such as a producer's fatal error
     assigned MS MEMBER KEY          a member begins with a partition
     polled MS MEMBER KEY OFFSET VALUE
     committed MS KEY OFFSET         the group was told that this is kept
@@ -37,6 +38,11 @@ told, reached = {}, {}
 def note(what, *fields):
     with lock:
         events.write("\t".join(map(str, (what, time.time_ns() // 1_000_000, *fields))) + "\n")
+
+
+def note_exception(raised: threading.ExceptHookArgs) -> None:
+    note("error", " ".join(f"{raised.exc_type.__name__}: {raised.exc_value}".split()))
+    threading.__excepthook__(raised)
 
 
 def produce(number):
@@ -162,6 +168,7 @@ def commit_first_offsets() -> None:
     sys.exit("load: cannot commit the group's first offsets")
 
 
+threading.excepthook = note_exception
 make_topics()
 wait_for_leaders()
 commit_first_offsets()
