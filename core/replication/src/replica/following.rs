@@ -143,7 +143,7 @@ impl<P, F: Clone> Replica<P, F> {
         if self.cannot_be_compared(asked.0, records, marks) {
             // A crash during the truncation leaves the log at its start, which must not be below committed offsets.
             self.log.set_log_start_offset(self.high_watermark);
-            return Err(FollowRefused::Uncompared(marks.log_start_offset));
+            return Err(FollowRefused::Uncompared(self.log.log_end_offset()));
         }
         if self.may_have_missed_deletions(asked.0, records, marks, now_ms)
             && !Plant::MissDeletions.is_planted()
@@ -186,7 +186,8 @@ impl<P, F: Clone> Replica<P, F> {
                 || self.log.latest_epoch() != Some(following.leader_epoch)
                     && !self.log.open_transactions().is_empty()
         };
-        end == marks.log_start_offset
+        // After an interrupted restart, this log may start later than the next leader's.
+        end == marks.log_start_offset.max(self.log.earliest_offset())
             && may_differ()
             && self.epoch_before(end) != Some(following.leader_epoch)
             && sent.next().is_none_or(|first| first.header().base_offset >= end)

@@ -729,26 +729,28 @@ fn a_follower_that_ends_inside_of_a_batch_begins_anew_only_if_the_leader_has_del
     assert_eq!(begins_anew, [false, true]);
 }
 
-#[test]
-fn uncommitted_records_of_an_earlier_epoch_that_end_where_the_leader_begins_are_not_kept() {
-    let mut stage = Stage::new();
-    stage.elect(0, 1, &[0, 1]);
-    stage.append(0).unwrap();
-    stage.elect(1, 2, &[1]);
+/// Gives node 0 an empty response from a leader whose log starts at an offset and ends at 1.
+fn is_uncompared(stage: &mut Stage, leaders_start: i64) -> bool {
     let follower = &mut stage.nodes[0].replica;
     let asked = follower.follower_position().unwrap().asked();
     let marks = LeadersMarks {
         tier: None,
         age_ms: 0,
         high_watermark: Offset(1),
-        log_start_offset: Offset(1),
+        log_start_offset: Offset(leaders_start),
     };
     let appended = follower.append_fetched(asked, &bytes::Bytes::new(), marks, NOW, &mut stage.woken);
-    assert!(matches!(
-        appended,
-        Err(crate::FollowRefused::Uncompared(Offset(1)))
-    ));
-    assert_eq!(follower.high_watermark(), Offset(0));
+    matches!(appended, Err(crate::FollowRefused::Uncompared(Offset(1))))
+}
+
+#[test]
+fn uncommitted_records_of_an_earlier_epoch_that_end_where_the_leader_begins_are_not_kept() {
+    let mut stage = Stage::new();
+    stage.elect(0, 1, &[0, 1]);
+    stage.append(0).unwrap();
+    stage.elect(1, 2, &[1]);
+    assert!(is_uncompared(&mut stage, 1));
+    assert_eq!(stage.nodes[0].replica.high_watermark(), Offset(0));
 }
 
 #[test]
@@ -790,8 +792,8 @@ fn an_open_transaction_that_ends_where_an_unclean_leader_begins_is_not_kept() {
     }
 }
 
-#[test]
-fn a_follower_that_drops_an_open_transaction_restarts_without_lowering_its_checkpoints() {
+/// Node 0 has committed one batch of an open transaction, and follows a new leader.
+fn follower_with_an_open_transaction() -> Stage {
     let mut stage = Stage::new();
     stage.least = 1;
     stage.elect(0, 1, &[0]);
@@ -802,21 +804,24 @@ fn a_follower_that_drops_an_open_transaction_restarts_without_lowering_its_check
         .unwrap();
     stage.sync(0);
     stage.elect(1, 2, &[0, 1]);
+    stage
+}
+
+#[test]
+fn a_follower_that_drops_an_open_transaction_restarts_without_lowering_its_checkpoints() {
+    let mut stage = follower_with_an_open_transaction();
+    assert!(is_uncompared(&mut stage, 1));
     let follower = &mut stage.nodes[0].replica;
-    let asked = follower.follower_position().unwrap().asked();
-    let marks = LeadersMarks {
-        tier: None,
-        age_ms: 0,
-        high_watermark: Offset(1),
-        log_start_offset: Offset(1),
-    };
-    let appended = follower.append_fetched(asked, &bytes::Bytes::new(), marks, NOW, &mut stage.woken);
-    assert!(matches!(
-        appended,
-        Err(crate::FollowRefused::Uncompared(Offset(1)))
-    ));
     let _announced = follower.announce_restart(Offset(1)).unwrap();
     assert_eq!(follower.high_watermark_to_note(), Offset(1));
+}
+
+#[test]
+fn an_interrupted_restart_is_repeated_under_a_leader_whose_log_starts_earlier() {
+    let mut stage = follower_with_an_open_transaction();
+    assert!(is_uncompared(&mut stage, 1));
+    stage.elect(2, 3, &[1, 2]);
+    assert!(is_uncompared(&mut stage, 0));
 }
 
 #[test]
