@@ -55,6 +55,14 @@ impl Task {
                         }),
                     )
                 }
+                // Neither has a batch to compare, and the log has lost none.
+                Ordering::Greater
+                    if first.base_offset >= end
+                        && manifest.segments.is_empty()
+                        && log.log_start_offset() <= local.start_offset =>
+                {
+                    return Ok(true);
+                }
                 Ordering::Greater if !self.uploader_follows(local.leader_epoch) => return Ok(false),
                 // A follower gives a gap at the start of its log to the epoch behind it.
                 Ordering::Greater if first.base_offset >= end => return Ok(true),

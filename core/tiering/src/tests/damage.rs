@@ -141,8 +141,9 @@ fn reopen_after(shutdown: storage::Shutdown, mut leader: Leader, damage: impl Fn
         compacted_upto: Offset::ZERO,
     };
     let (log, _) = Log::open(place, checkpoint, config, NOW).unwrap();
+    let epoch = log.latest_epoch().map_or(1, |it| it.0 + 1);
     leader.replica = Replica::new(log, Durability::PageCache, end);
-    leader.elect(1, |_| {});
+    leader.elect(epoch, |_| {});
     leader
 }
 

@@ -1,5 +1,9 @@
 //! Manifests that end in a compacted gap, whose leader epoch the replicas may disagree on.
 
+use std::path::Path;
+
+use storage::Disk as _;
+
 use super::*;
 
 /// Which of the epochs around a gap a replica has for it.
@@ -147,6 +151,59 @@ fn the_epoch_of_a_gap_at_the_start_of_a_log_is_no_divergence() {
         let starts = Vec::from_iter(bucket.manifest().epochs.iter().map(|it| it.start_offset.0));
         assert_eq!((starts, bucket.manifest().end), (vec![0, 8], Offset(10)));
     }
+}
+
+/// A bucket whose manifest ends at offset 8 in epoch 0, and has no segments.
+fn emptied() -> Flaky {
+    let (bucket, mut old) = (
+        Flaky::default(),
+        replica(Gap::Earlier, &[(0, 0), (1, 0), (10, 2)]),
+    );
+    old.elect(5, |_| {});
+    upload(&mut old, &bucket, 0..8);
+    old.sync();
+    old.replica
+        .delete_records(Some(Offset(8)), &mut Vec::new())
+        .unwrap();
+    while !bucket.manifest().segments().is_empty() {
+        old.step(&bucket).unwrap().unwrap();
+    }
+    assert_eq!(bucket.manifest().offsets(), Offset(8)..Offset(8));
+    bucket
+}
+
+#[test]
+fn lost_segments_do_not_continue_a_manifest_without_segments() {
+    let mut new = Leader::new(config(), 0);
+    new.elect(6, |_| {});
+    new.add(10);
+    let mut new = super::damage::reopen(new, |disk| {
+        for base in [0, 2, 4, 6] {
+            disk.remove_file(Path::new(&format!("/data/orders-0/{base:020}.log")))
+                .unwrap();
+        }
+    });
+    let error = new.work(&emptied());
+    assert!(matches!(error, Some(TierError::Diverged { .. })), "{error:?}");
+}
+
+#[test]
+fn a_gap_at_the_start_of_a_log_continues_a_manifest_without_segments() {
+    let (bucket, mut new) = (emptied(), replica(Gap::Earlier, &[(10, 2)]));
+    new.elect(6, |_| {});
+    new.settle(&bucket);
+    assert_eq!(bucket.manifest().end, Offset(11));
+}
+
+#[test]
+fn an_epoch_whose_batches_were_compacted_away_is_evidence_against_a_later_one() {
+    let (bucket, mut old) = (Flaky::default(), replica(Gap::Later, &[(0, 0), (1, 0), (8, 1)]));
+    old.elect(5, |_| {});
+    upload(&mut old, &bucket, 0..2);
+    upload(&mut old, &bucket, 2..8);
+    let mut leader = replica(Gap::Later, &[(0, 0), (1, 0), (2, 2), (8, 2)]);
+    leader.elect(6, |_| {});
+    assert!(matches!(leader.work(&bucket), Some(TierError::Diverged { .. })));
 }
 
 #[test]
