@@ -1,10 +1,12 @@
 //! Free ports, and the addresses of a cluster's listeners. Ports are probed, not reserved.
 
+use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, TcpListener};
 use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Mutex, PoisonError};
 
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, bail};
 
 /// Where the nodes of a cluster listen, by node id.
 #[derive(Clone)]
@@ -70,9 +72,16 @@ impl Addresses {
     }
 }
 
-/// An ephemeral port that is free now.
+/// An ephemeral port that is free now, and that this process was not given before: its caller may not have bound it yet.
 pub fn free_port() -> Result<u16> {
-    Ok(TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port())
+    static GIVEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
+    for _ in 0..100 {
+        let port = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?.local_addr()?.port();
+        if GIVEN.lock().unwrap_or_else(PoisonError::into_inner).insert(port) {
+            return Ok(port);
+        }
+    }
+    bail!("no unused ephemeral port is left")
 }
 
 /// Whether a listener can bind a loopback port now.
@@ -97,6 +106,12 @@ pub fn free_block(range: Range<u16>, step: usize, offsets: impl Iterator<Item = 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_port_is_not_returned_twice() {
+        let ports: BTreeSet<u16> = (0..1_000).map(|_| free_port().unwrap()).collect();
+        assert_eq!(ports.len(), 1_000);
+    }
 
     #[test]
     fn a_block_with_a_port_in_use_is_skipped() {

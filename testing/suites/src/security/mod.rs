@@ -78,10 +78,9 @@ fn shown(part: &str, line: &str) -> String {
 
 /// Nodes that serve, and the listeners that each advertises.
 fn start(binary: &Path, home: &Path, secrets: &Path, count: u32) -> Result<(Vec<Node>, Vec<String>)> {
-    let mut ports = Vec::new();
-    while ports.len() < count as usize * (1 + LISTENERS.len()) {
-        ports.extend(Some(free_port()?).filter(|port| !ports.contains(port)));
-    }
+    let ports = (0..count as usize * (1 + LISTENERS.len()))
+        .map(|_| free_port())
+        .collect::<Result<Vec<_>>>()?;
     let each = || (1..).zip(ports.chunks(1 + LISTENERS.len()));
     let voters: Vec<_> = each()
         .map(|(id, own)| format!("{id}@localhost:{}", own[0]))
