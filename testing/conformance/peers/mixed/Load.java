@@ -162,14 +162,30 @@ public final class Load {
     }
 
     static void readShared() throws InterruptedException {
-        var consumer = new KafkaShareConsumer<>(config(Map.of("group.id", "java-share")), new StringDeserializer(), new StringDeserializer());
-        consumer.setAcknowledgementCommitCallback((offsets, failure) -> {
-            if (failure == null) offsets.forEach((place, all) -> all.forEach(offset -> note("accepted", place.topic(), place.partition(), offset)));
-        });
-        consumer.subscribe(TOPICS);
+        Set<Position> accepted = new HashSet<>();
+        while (true) {
+            // Closing releases the records of the last poll, whereas another poll would accept them.
+            try (var consumer = new KafkaShareConsumer<>(config(Map.of("group.id", "java-share")), new StringDeserializer(), new StringDeserializer())) {
+                consumer.setAcknowledgementCommitCallback((offsets, failure) -> {
+                    if (failure == null) offsets.forEach((place, all) -> all.forEach(offset -> {
+                        accepted.add(new Position(place.topic(), place.partition(), offset));
+                        note("accepted", place.topic(), place.partition(), offset);
+                    }));
+                });
+                consumer.subscribe(TOPICS);
+                readUntilRepeat(consumer, accepted);
+            }
+        }
+    }
+
+    record Position(String topic, int partition, long offset) {}
+
+    static void readUntilRepeat(KafkaShareConsumer<String, String> consumer, Set<Position> accepted) throws InterruptedException {
         for (; ; Thread.sleep(300)) {
             try {
-                read("share", consumer.poll(POLL));
+                var records = consumer.poll(POLL);
+                read("share", records);
+                for (var record : records) if (accepted.contains(new Position(record.topic(), record.partition(), record.offset()))) return;
             } catch (RuntimeException error) {
                 error(error);
             }

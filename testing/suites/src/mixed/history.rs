@@ -41,8 +41,11 @@ struct Reading {
     shown: HashSet<(i64, u64)>,
     /// Nothing below it may be shown again.
     settled: i64,
-    /// Nor may these, of a share group.
+    /// The offsets whose acknowledgement a share consumer had confirmed.
     accepted: HashSet<i64>,
+    /// Those of them that arrived once more, as they may in a deposed leader's delayed response. The consumer releases such a
+    /// record, so it arrives yet again if the current leader lacks the acknowledgement.
+    late: HashSet<i64>,
 }
 
 /// What the clients were told up to now.
@@ -120,7 +123,7 @@ impl Told {
                 if reader == "assigned" {
                     reading.settled = offset + 1;
                 }
-                if offset < settled || reading.accepted.contains(&offset) {
+                if offset < settled || (reading.accepted.contains(&offset) && !reading.late.insert(offset)) {
                     let what =
                         format!("{reader} was shown {topic}-{partition}:{offset}, and was at {settled}");
                     self.faults.push((Fault::ReadAgain, what));
@@ -154,6 +157,11 @@ impl Told {
     /// How many records were acknowledged.
     pub(crate) fn acknowledged(&self) -> usize {
         self.acked.values().map(Vec::len).sum()
+    }
+
+    /// How many accepted records arrived once more.
+    pub(super) fn late(&self) -> usize {
+        self.readings.values().map(|reading| reading.late.len()).sum()
     }
 
     fn values(&self, topic: &str) -> BTreeSet<u64> {
@@ -298,5 +306,13 @@ mod tests {
         let held = Held::parse(&lines(held)).unwrap();
         assert!(told(&notes).unread(&held).is_some());
         assert!(told(&READERS.map(read).join(", ")).unread(&held).is_none());
+    }
+
+    #[test]
+    fn an_accepted_record_may_arrive_late_but_is_not_redelivered_after_its_release() {
+        let (held, read) = ("a-plain 0 0 7", "read share a-plain 0 0 7");
+        let late = format!("{read}, accepted a-plain 0 0, {read}");
+        assert_eq!(judged(&late, held), []);
+        assert_eq!(judged(&format!("{late}, {read}"), held), [Fault::ReadAgain]);
     }
 }

@@ -3,7 +3,8 @@
 //! A library writes numbers to `LIBRARY-plain` (acks=all), `-idempotent` and `-transactional`, and copies the second to
 //! `-copied` with its offsets in the transaction. Each fourth transaction is aborted; Java's are those of KIP-890, librdkafka's
 //! of the original protocol. Four readers read what is committed of all four: `assigned`, a member of a `classic`, of a
-//! `consumer` and of a `share` group. Members of the first two groups leave after thirty commits, and another goes on. They note:
+//! `consumer` and of a `share` group. Members of the first two groups leave after thirty commits, and another goes on. Java's
+//! share consumer does so when it receives a record that it had accepted, which releases that record. They note:
 //!
 //! ```text
 //! acked TOPIC PARTITION OFFSET VALUE           a record is there; that of a transaction when it is committed
