@@ -186,11 +186,12 @@ impl Moving {
         ensure!(moved.is_none(), "{moved:?} is not where it was");
         self.load.finish(&self.cluster)?;
         Ok(format!(
-            "{} runs of the command, {} topics made meanwhile; {} records acknowledged; 0 lost, 0 twice, 0 errors, {} hung \
-             producers of librdkafka replaced; {} s",
+            "{} runs of the command, {} topics made meanwhile; {} records acknowledged; 0 lost, 0 twice, 0 errors, \
+             {} accepted share records delivered once more, {} hung producers of librdkafka replaced; {} s",
             self.runs,
             self.topics,
             self.load.told.acknowledged(),
+            self.load.told.late(),
             self.load.told.hung,
             self.began.elapsed().as_secs()
         ))

@@ -22,7 +22,7 @@ pub(crate) enum Fault {
     Aborted,
     /// A reader was shown what is not there.
     Phantom,
-    /// A reader was shown what its group had committed or accepted, or, without a group, what it had read.
+    /// A reader was shown what its group had committed, or twice what it had accepted; without a group, what it had read.
     ReadAgain,
     /// An application was told of something that went wrong.
     Error,
@@ -41,7 +41,7 @@ struct Reading {
     shown: HashSet<(i64, u64)>,
     /// Nothing below it may be shown again.
     settled: i64,
-    /// The offsets whose acknowledgement a share consumer had confirmed.
+    /// The offsets whose acknowledgement the broker confirmed to a share consumer.
     accepted: HashSet<i64>,
     /// Those of them that arrived once more, as they may in a deposed leader's delayed response. The consumer releases such a
     /// record, so it arrives yet again if the current leader lacks the acknowledgement.
@@ -123,7 +123,12 @@ impl Told {
                 if reader == "assigned" {
                     reading.settled = offset + 1;
                 }
-                if offset < settled || (reading.accepted.contains(&offset) && !reading.late.insert(offset)) {
+                if reading.accepted.contains(&offset) && !reading.late.insert(offset) {
+                    let what =
+                        format!("{reader} received {topic}-{partition}:{offset} twice after accepting it");
+                    self.faults.push((Fault::ReadAgain, what));
+                }
+                if offset < settled {
                     let what =
                         format!("{reader} was shown {topic}-{partition}:{offset}, and was at {settled}");
                     self.faults.push((Fault::ReadAgain, what));
@@ -160,7 +165,7 @@ impl Told {
     }
 
     /// How many accepted records arrived once more.
-    pub(super) fn late(&self) -> usize {
+    pub(crate) fn late(&self) -> usize {
         self.readings.values().map(|reading| reading.late.len()).sum()
     }
 

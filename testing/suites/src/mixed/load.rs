@@ -4,7 +4,7 @@
 //! `-copied` with its offsets in the transaction. Each fourth transaction is aborted; Java's are those of KIP-890, librdkafka's
 //! of the original protocol. Four readers read what is committed of all four: `assigned`, a member of a `classic`, of a
 //! `consumer` and of a `share` group. Members of the first two groups leave after thirty commits, and another goes on. Java's
-//! share consumer does so when it receives a record that it had accepted, which releases that record. They note:
+//! share consumer is replaced when it receives a record that it had accepted; closing it releases the record. The clients note:
 //!
 //! ```text
 //! acked TOPIC PARTITION OFFSET VALUE           a record is there; that of a transaction when it is committed
@@ -18,6 +18,7 @@
 //! ```
 
 use std::process::Command;
+use std::time::Duration;
 
 use anyhow::{Result, bail};
 use harness::load::Notes;
@@ -32,6 +33,8 @@ use super::tools::java;
 pub(super) const LIBRARIES: [&str; 2] = ["java", "librdkafka"];
 /// Those of each topic: as many as there are nodes.
 pub(super) const PARTITIONS: i32 = 6;
+/// A released record returns within this time, even if the release is lost and the 30-second lock has to expire.
+const REDELIVERY: Duration = Duration::from_secs(45);
 
 /// The topics under load.
 pub(crate) fn topics() -> Vec<String> {
@@ -145,6 +148,10 @@ impl Load {
             kept(&self.told.judge(&held)).map(|()| held)
         })?;
         self.wait(|told| told.unread(&held))?;
+        if self.told.late() > 0 {
+            std::thread::sleep(REDELIVERY);
+            self.hear()?;
+        }
         kept(&self.told.judge(&held))?;
         self.clients.clear();
         Ok(())

@@ -181,7 +181,7 @@ fn live(cluster: &mut Cluster, first: Kind, options: &Options) -> Result<String>
     check_protocols(cluster)?;
     control(cluster, &load)?;
     Ok(format!(
-        "{killed}; {} records acknowledged, {} aborted, {} accepted by a share group, {} of them delivered late again; \
+        "{killed}; {} records acknowledged, {} aborted, {} accepted by a share group, {} of them delivered once more; \
          0 lost, 0 twice, 0 aborted ones read, 0 errors, {} hung producers of librdkafka replaced; replicas equal; {} s",
         load.told.acknowledged(),
         load.told.aborted,
