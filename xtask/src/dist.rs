@@ -14,12 +14,17 @@ const FILES: [&str; 2] = ["gracchus.service", "server.properties"];
 
 /// Builds for musl, which needs no library of the machine it runs on, and packs `target/dist`.
 pub(crate) fn dist() -> Result<()> {
-    let target = format!("{}-unknown-linux-musl", std::env::consts::ARCH);
-    run(&mut cargo(&format!(
-        "build --profile dist --locked --package gracchus-cli --target {target}"
-    )))
-    .with_context(|| {
-        format!("it needs musl-gcc (Debian's package musl-tools) and `rustup target add {target}`")
+    let arch = std::env::consts::ARCH;
+    let target = format!("{arch}-unknown-linux-musl");
+    let mut build = cargo(&format!(
+        "build -Zbuild-std --profile dist --locked --package gracchus-cli --target {target}"
+    ));
+    minimize_size(build.env("RUSTC_BOOTSTRAP", "1"), arch);
+    run(&mut build).with_context(|| {
+        format!(
+            "it needs musl-gcc (Debian's package musl-tools), `rustup target add {target}` and \
+             `rustup component add rust-src`"
+        )
     })?;
     let built = target_dir().join(&target).join("dist/gracchus");
     let dist = target_dir().join("dist");
@@ -48,6 +53,26 @@ pub(crate) fn dist() -> Result<()> {
         "the binary has grown beyond {BYTES_MAX} bytes; see what Cargo.toml compiles for size"
     );
     Ok(())
+}
+
+/// Adds the options that keep the binary within its size limit to a cargo command with `-Zbuild-std`.
+pub(crate) fn minimize_size(cargo: &mut Command, arch: &str) {
+    cargo.arg("-Zbuild-std-features=panic-unwind,backtrace,optimize_for_size");
+    // As in the prebuilt standard library, which the tests use. Its integer methods still follow the calling crate.
+    for package in ["core", "alloc", "std"] {
+        cargo.arg(format!(
+            "--config=profile.dist.package.{package}.overflow-checks=false"
+        ));
+    }
+    // Otherwise each optimized crate has its own instance of every generic function.
+    let mut flags = vec!["-Zshare-generics=y"];
+    if arch == "x86_64" {
+        // Zig links the release at a fixed address anyway, so position-independent code gains nothing.
+        flags.extend(["-Crelocation-model=static", "-Zplt=yes"]);
+        // With a frame pointer, the unwind tables need no entry for each push and pop.
+        flags.push("-Cforce-frame-pointers=yes");
+    }
+    cargo.env("CARGO_ENCODED_RUSTFLAGS", flags.join("\x1f"));
 }
 
 /// Adds the manual pages, completions, unit and configuration to a directory. `gracchus` runs the binary.

@@ -33,35 +33,15 @@ pub(super) fn cross(release: &Release, command: &str, target: &str) -> Result<Co
     Ok(cargo)
 }
 
-/// The compiler flags of every crate. Each makes the binary smaller.
-fn rustflags(arch: Arch) -> Vec<&'static str> {
-    // Otherwise each optimized crate has its own instance of every generic function.
-    let mut flags = vec!["-Zshare-generics=y"];
-    if arch.name == "x86_64" {
-        // Zig links at a fixed address, so position-independent code and indirect calls gain nothing.
-        flags.extend(["-Crelocation-model=static", "-Zplt=yes"]);
-        // With a frame pointer, the unwind tables need no entry for each push and pop.
-        flags.push("-Cforce-frame-pointers=yes");
-    }
-    flags
-}
-
 /// No path or time of the build goes into the binary.
 fn compile(release: &Release, arch: Arch) -> Result<Command> {
     let mut cargo = cross(release, "rustc", &arch.target())?;
-    // As in the prebuilt standard library, which the tests use. Its integer methods still follow the calling crate.
-    for package in ["core", "alloc", "std"] {
-        cargo.arg(format!(
-            "--config=profile.dist.package.{package}.overflow-checks=false"
-        ));
-    }
+    dist::minimize_size(&mut cargo, arch.name);
     cargo
         .args("--package gracchus-cli --bin gracchus --profile dist".split(' '))
         .args("-Ztrim-paths --config profile.dist.trim-paths=true".split(' '))
-        .arg("-Zbuild-std-features=panic-unwind,backtrace,optimize_for_size")
         .args(["--", "-Clink-self-contained=no", "-Cstrip=symbols"])
-        .env("SOURCE_DATE_EPOCH", "0")
-        .env("CARGO_ENCODED_RUSTFLAGS", rustflags(arch).join("\x1f"));
+        .env("SOURCE_DATE_EPOCH", "0");
     Ok(cargo)
 }
 
