@@ -17,9 +17,11 @@ pub(crate) fn dist() -> Result<()> {
     let arch = std::env::consts::ARCH;
     let target = format!("{arch}-unknown-linux-musl");
     let mut build = cargo(&format!(
-        "build -Zbuild-std --profile dist --locked --package gracchus-cli --target {target}"
+        "rustc -Zbuild-std --profile dist --locked --package gracchus-cli --bin gracchus --target {target}"
     ));
     minimize_size(build.env("RUSTC_BOOTSTRAP", "1"), arch);
+    // GCC compiles mimalloc with calls into libgcc, which a standard library built from source does not replace.
+    build.args(["--", "-Clink-arg=-lgcc"]);
     run(&mut build).with_context(|| {
         format!(
             "it needs musl-gcc (Debian's package musl-tools), `rustup target add {target}` and \
