@@ -79,7 +79,7 @@ def write(path: str, text: str) -> str:
 def maven(step: str, artifacts: list[str], parent: str | None = None) -> str:
     """Copies GROUP:NAME[:VERSION] with their dependencies into a directory, and returns its class path."""
     def xml(a: str) -> str:
-        return "".join(f"<{t}>{v}</{t}>" for t, v in zip(("groupId", "artifactId", "version"), a.split(":")))
+        return "".join(f"<{t}>{v}</{t}>" for t, v in zip(("groupId", "artifactId", "version"), a.split(":"), strict=False))
     def fetch() -> None:
         shutil.rmtree(f"{HOME}/{step}", ignore_errors=True)
         pom = write(f"{HOME}/{step}.xml", "<project><modelVersion>4.0.0</modelVersion>" + (f"<parent>{xml(parent)}</parent>" if parent else "")
