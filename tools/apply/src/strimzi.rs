@@ -193,7 +193,7 @@ fn acl(spec: &mut Spec, principal: &str, entry: &Node) -> Result<()> {
     resource.allow(&["type", "name", "patternType"])?;
     let kind = resource.require("type")?;
     // Strimzi ignores a cluster's name.
-    let named = Some(resource).filter(|_| kind.text().is_ok_and(|it| it != "cluster"));
+    let named = kind.text().is_ok_and(|it| it != "cluster").then_some(resource);
     spec.add_acls(&AclFields {
         entry,
         principal,

@@ -111,7 +111,7 @@ fn runtime(release: &Release) -> Result<Vec<Component>> {
         licence_files: vec![file],
     };
     let rust_version = rustc.split(' ').nth(1).context("rustc names no version")?;
-    let rust_licence = release.tools.join("conda/share/doc/rust/licenses/MIT.txt");
+    let rust_licence = release.tools.join("rust/share/doc/rust/licenses/MIT.txt");
     let (musl, unwind) = ("lib/libc/musl/COPYRIGHT", "lib/libunwind/LICENSE.TXT");
     Ok(vec![
         component("rust-std", rust_version, "MIT OR Apache-2.0", rust_licence),

@@ -216,7 +216,7 @@ impl ConsumerGroup {
     pub(crate) fn planning(&self, config: &GroupConfig) -> Option<Planning> {
         let (ticket, version) = (self.schedule.ticket.clone()?, config.catalog.version());
         let is_current = self.schedule.matched_version == Some(version);
-        let known = Some(&self.facts.own.patterns).filter(|_| is_current);
+        let known = is_current.then_some(&self.facts.own.patterns);
         let patterns = self.own.index.patterns.0.keys().cloned().collect();
         Some(Planning {
             ticket,
@@ -282,7 +282,7 @@ impl ConsumerGroup {
     fn record_plan<T>(&mut self, context: &mut Context<'_, T>, plan: Plan, epoch: i32) {
         let (version, timestamp_ms) = (plan.of.version, context.now.wall_ms);
         // Who sees other topics since it was begun is owed another plan.
-        self.schedule.version = Some(version).filter(|_| plan.of.viewers.changes == self.own.viewers.changes);
+        self.schedule.version = (plan.of.viewers.changes == self.own.viewers.changes).then_some(version);
         self.schedule.matched_version = self.schedule.version.filter(|_| plan.of.matching.is_whole());
         for (pattern, topics) in plan.patterns {
             let known = self.facts.own.patterns.get(&pattern);

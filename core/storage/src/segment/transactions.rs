@@ -61,12 +61,12 @@ fn decode_entry(bytes: &[u8], index: usize) -> Result<AbortedTransaction, Transa
 
 /// Reads the content of a `.txnindex` file.
 pub fn decode_transactions(content: &[u8]) -> Result<Vec<AbortedTransaction>, TransactionIndexError> {
-    let chunks = content.chunks_exact(ENTRY_SIZE);
-    if !chunks.remainder().is_empty() {
+    let (chunks, remainder) = content.as_chunks::<ENTRY_SIZE>();
+    if !remainder.is_empty() {
         return Err(TransactionIndexError::Size(content.len()));
     }
     let mut entries: Vec<AbortedTransaction> = Vec::new();
-    for (index, bytes) in chunks.enumerate() {
+    for (index, bytes) in chunks.iter().enumerate() {
         let entry = decode_entry(bytes, index)?;
         if entries
             .last()

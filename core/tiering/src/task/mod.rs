@@ -523,8 +523,8 @@ impl Task {
             return Err(error);
         }
         let swapped = self.swap(bucket, manifest).await;
-        self.staged = Some(segment)
-            .filter(|_| swapped.is_err() && base_offset >= end && !Plant::TierTrustsFailure.is_planted());
+        self.staged = (swapped.is_err() && base_offset >= end && !Plant::TierTrustsFailure.is_planted())
+            .then_some(segment);
         swapped.map(|()| done)
     }
 

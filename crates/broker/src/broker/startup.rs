@@ -123,7 +123,7 @@ impl Opened {
         let node = self.node.clone();
         let roles = node.config.roles;
         let me = registration::controller(&node.config, &self.controllers, self.incarnation_id);
-        let me = Some(me).filter(|_| roles.is_controller());
+        let me = roles.is_controller().then_some(me);
         if !roles.is_broker() {
             load_in_time(&node);
             if let Some(me) = me {

@@ -142,11 +142,7 @@ fn a_compacted_topic_comes_down_to_the_newest_record_of_each_key() {
         produce(&mut client, builder.build().unwrap());
     };
     for n in 0..100 {
-        send(
-            n,
-            n % 7,
-            Some(&format!("v{n}")).filter(|_| n != 98).map(|value| &**value),
-        );
+        send(n, n % 7, (n != 98).then(|| format!("v{n}")).as_deref());
     }
     // What is deleted goes with a later cleaning. One key is also in the segment that is appended to.
     let (mut reader, mut end) = (node.connect(), 100);

@@ -41,7 +41,7 @@ fn segments(node: &Node, from: i64) -> Vec<(i64, Vec<u8>)> {
     let segments = files.filter_map(|file| {
         let path = file.unwrap().path();
         let base = path.file_name()?.to_str()?.strip_suffix(".log")?.parse().ok()?;
-        Some((base, std::fs::read(path).ok()?)).filter(|_| base >= from)
+        (base >= from).then_some((base, std::fs::read(path).ok()?))
     });
     let mut segments: Vec<_> = segments.collect();
     segments.sort();

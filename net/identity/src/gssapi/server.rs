@@ -82,7 +82,7 @@ impl Server {
         };
         let first = load().map_err(in_jaas)?;
         let own_realm = &first.first().ok_or_else(|| in_jaas(missing))?.principal.realm;
-        let rules = Some(list(settings, RULES)).filter(|_| settings(RULES).is_some());
+        let rules = settings(RULES).map(|_| list(settings, RULES));
         let rules = rules.unwrap_or_else(|| vec!["DEFAULT".to_owned()]);
         let rules = Rules::read(&rules, default_realm.unwrap_or(own_realm))
             .map_err(|problem| wrong(RULES, problem))?;

@@ -29,7 +29,7 @@ impl NetworkThreads {
         let count = |it: u32| (it > 0).then(|| it.saturating_add(1));
         let threads = self.0.lock();
         let running = threads.iter().filter_map(Weak::upgrade);
-        let ticks = running.filter_map(|it| it.fetch_update(Relaxed, Relaxed, count).ok());
+        let ticks = running.filter_map(|it| it.try_update(Relaxed, Relaxed, count).ok());
         ticks.max().unwrap_or(0)
     }
 }

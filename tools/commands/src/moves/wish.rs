@@ -54,7 +54,7 @@ struct Target {
 fn broker_and_path(text: &str) -> Result<(i32, String), String> {
     let read = text.split_once(':').and_then(|(broker, path)| {
         let path = path.trim_end_matches('/');
-        Some((broker.parse().ok()?, path.to_owned())).filter(|_| !path.is_empty())
+        (!path.is_empty()).then_some((broker.parse().ok()?, path.to_owned()))
     });
     read.ok_or_else(|| "expected a broker id and one of its log.dirs, such as 2:/disk2/data".to_owned())
 }

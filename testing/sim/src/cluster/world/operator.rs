@@ -220,7 +220,7 @@ impl World {
             self.report.new_disks += 1;
         }
         let (life, most_ms) = (host.life, one_of(&mut self.random, [100, 1_000, 3_000]));
-        let (after_ms, rebuild_delay_ms) = (self.within(most_ms), Some(300).filter(|_| is_lost));
+        let (after_ms, rebuild_delay_ms) = (self.within(most_ms), is_lost.then_some(300));
         self.post(after_ms, Event::Mount(id, life, slot));
         self.with_node(id, life, |node, now_ms| {
             node.fail_dir(slot, rebuild_delay_ms, now_ms)
