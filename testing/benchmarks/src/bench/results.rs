@@ -191,7 +191,10 @@ fn machine(bench: &Bench, samples: &[Sample]) -> Result<BTreeMap<String, String>
         ),
         (
             "clients",
-            "librdkafka 2.12.1 called as C calls it; Java's tools of Apache Kafka 4.4.0".to_owned(),
+            format!(
+                "librdkafka {} through its C API; Java's tools of Apache Kafka 4.4.0",
+                librdkafka_version().context("bench/Cargo.lock names no version of librdkafka")?
+            ),
         ),
         ("Apache Kafka", kafka_settings()),
         (
@@ -207,6 +210,14 @@ fn machine(bench: &Bench, samples: &[Sample]) -> Result<BTreeMap<String, String>
         .into_iter()
         .map(|(name, value)| (name.to_owned(), value))
         .collect())
+}
+
+/// The version that `bench/load` is built with, which is the build metadata in the version of rdkafka-sys.
+fn librdkafka_version() -> Option<&'static str> {
+    let lock = include_str!("../../../../bench/Cargo.lock");
+    let (_, package) = lock.split_once("name = \"rdkafka-sys\"")?;
+    let (_, version) = package.split('"').nth(1)?.split_once('+')?;
+    Some(version)
 }
 
 fn kafka_settings() -> String {
@@ -227,6 +238,13 @@ fn said(command: &mut Command) -> String {
 mod tests {
     use super::*;
     use crate::bench::ledger::Figures;
+
+    #[test]
+    fn the_lock_file_names_the_version_of_librdkafka() {
+        let parts: Vec<_> = librdkafka_version().unwrap().split('.').collect();
+        assert_eq!(parts.len(), 3);
+        assert!(parts.iter().all(|it| it.parse::<u8>().is_ok()), "{parts:?}");
+    }
 
     #[test]
     fn samples_become_medians_and_ratios() {
