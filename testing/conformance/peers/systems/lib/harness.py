@@ -318,7 +318,7 @@ def run_job(job: Callable[[T], str], installed: T) -> str:
     return f"{result} (brokers killed: {len(CLUSTER.restarts)})"
 
 
-def main(pip: list[str], install: Callable[[], T], job: Callable[[T], str]) -> NoReturn:
+def main(pip: list[str], install: Callable[[], T], job: Callable[[T], str], python: str = sys.executable) -> NoReturn:
     """Installs and runs a job. The last line of output is its row in the ledger."""
     if [flag for flag in sys.argv[1:] if flag != "--one-node"] not in ([], ["--tls"], ["--secured"], ["--install"]):
         sys.exit(f"{sys.modules['__main__'].__doc__}\nUsage: GRACCHUS=BINARY {NAME} [--one-node] [--tls | --secured | --install]")
@@ -326,8 +326,9 @@ def main(pip: list[str], install: Callable[[], T], job: Callable[[T], str]) -> N
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     try:
         if os.path.realpath(sys.prefix) != os.path.realpath(VENV):
-            once("venv", sys.version, lambda: sh(sys.executable, "-m", "venv", "--without-pip", VENV))
-            once("pip", (sys.version, pip), lambda: sh(sys.executable, "-m", "pip", "--python", VENV, "install", "-q", "--no-compile", "--disable-pip-version-check", *pip))
+            version = sh(python, "-VV")
+            once("venv", version, lambda: sh(python, "-m", "venv", "--clear", "--without-pip", VENV))
+            once("pip", (version, pip), lambda: sh(sys.executable, "-m", "pip", "--python", VENV, "install", "-q", "--no-compile", "--disable-pip-version-check", *pip))
             os.execv(f"{VENV}/bin/python", [f"{VENV}/bin/python", *sys.argv])
         installed = install()
         result = "installed" if "--install" in sys.argv else run_job(job, installed)
