@@ -8,7 +8,7 @@ use super::Names;
 use crate::run::run;
 use anyhow::Result;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const LIBRARIES: [&str; 4] = ["client", "schemas", "streams", "test_cluster"];
@@ -25,6 +25,7 @@ const FOREIGN: [&str; 6] = [
 /// Lines of `PATH KIND`, such as `client::Consumer::poll fn` and `client::Acks impl Clone for Acks`.
 pub(super) fn items(built: &Path) -> Result<Names> {
     let mut names = Names::new();
+    let dependencies = dependency_directories(built)?;
     for library in LIBRARIES {
         let directory = tempfile::tempdir()?;
         let source = directory.path().join("api.rs");
@@ -34,10 +35,25 @@ pub(super) fn items(built: &Path) -> Result<Names> {
             .args(["--edition=2024", "--cap-lints=allow", "--out-dir"])
             .args([directory.path(), &source])
             .arg(format!("--extern=library={}", rlib.display()))
-            .arg(format!("-Ldependency={}", built.join("deps").display())))?;
+            .args(
+                dependencies
+                    .iter()
+                    .map(|it| format!("-Ldependency={}", it.display())),
+            ))?;
         add_module(&mut names, library, &directory.path().join("api"))?;
     }
     Ok(names)
+}
+
+/// Cargo leaves each compiled crate in `build/PACKAGE/HASH/out`.
+fn dependency_directories(built: &Path) -> Result<Vec<PathBuf>> {
+    let mut directories = Vec::new();
+    for package in fs::read_dir(built.join("build"))? {
+        for unit in fs::read_dir(package?.path())? {
+            directories.push(unit?.path().join("out"));
+        }
+    }
+    Ok(directories)
 }
 
 fn add_module(names: &mut Names, module: &str, directory: &Path) -> Result<()> {
