@@ -39,7 +39,7 @@ fn compile(release: &Release, arch: Arch) -> Result<Command> {
     dist::minimize_size(&mut cargo, arch.name);
     cargo
         .args("--package gracchus-cli --bin gracchus --profile dist".split(' '))
-        .args("-Ztrim-paths --config profile.dist.trim-paths=true".split(' '))
+        .args("-Ztrim-paths --config profile.dist.trim-paths='all'".split(' '))
         .args(["--", "-Clink-self-contained=no", "-Cstrip=symbols"])
         .env("SOURCE_DATE_EPOCH", "0");
     Ok(cargo)
