@@ -66,6 +66,10 @@ pub(crate) fn minimize_size(cargo: &mut Command, arch: &str) {
             "--config=profile.dist.package.{package}.overflow-checks=false"
         ));
     }
+    // What the standard library needs only to print a backtrace.
+    for package in ["addr2line", "gimli", "miniz_oxide", "rustc-demangle"] {
+        cargo.arg(format!("--config=profile.dist.package.{package}.opt-level='z'"));
+    }
     // Otherwise each optimized crate has its own instance of every generic function.
     let mut flags = vec!["-Zshare-generics=y"];
     if arch == "x86_64" {
