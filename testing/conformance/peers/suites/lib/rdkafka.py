@@ -11,7 +11,8 @@ cp -r crate/vendor/rdkafka-sys/librdkafka src
 cd src
 find . -name '*.sh' -o -name '*.py' -o -name configure | xargs chmod +x
 chmod +x mklove/modules/* || true
-./configure --prefix="$PWD/../prefix" --disable-optimization --disable-debug-symbols
+# Debian 12's RapidJSON has an invalid template that is never instantiated, which GCC rejects since version 15.
+CXXFLAGS=-Wno-template-body ./configure --prefix="$PWD/../prefix" --disable-optimization --disable-debug-symbols
 make -j"$(nproc)" libs
 make -C src install
 """
