@@ -22,6 +22,9 @@ pub(crate) fn dist() -> Result<()> {
     minimize_size(build.env("RUSTC_BOOTSTRAP", "1"), arch);
     // GCC compiles mimalloc with calls into libgcc, which a standard library built from source does not replace.
     build.args(["--", "-Clink-arg=-lgcc"]);
+    // Rust's own LLD folds identical functions, which GNU ld cannot.
+    build.args("-Zunstable-options -Clinker-features=+lld -Clink-self-contained=+linker".split(' '));
+    build.arg("-Clink-arg=-Wl,--icf=all");
     run(&mut build).with_context(|| {
         format!(
             "it needs musl-gcc (Debian's package musl-tools), `rustup target add {target}` and \
