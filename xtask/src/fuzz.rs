@@ -1,7 +1,7 @@
 //! The fuzz campaign: runs each target in slices, up to a number of executions or an amount of CPU time.
 
 use crate::ledger::Ledger;
-use crate::run::{output, root, run};
+use crate::run::{cargo, output, root, run};
 use anyhow::{Context, Result, bail, ensure};
 use std::fs;
 use std::io::{BufRead, BufReader};
@@ -50,7 +50,7 @@ pub(crate) fn fuzz(arguments: &[String]) -> Result<()> {
     }
     let targets = if chosen.is_empty() { &all } else { &chosen };
     if !targets.iter().all(|it| own_seeds(it).exists()) {
-        run(nightly("run --quiet --bin seeds").current_dir(root().join("fuzz")))?;
+        run(cargo("run --quiet --bin seeds").current_dir(root().join("fuzz")))?;
     }
     targets.iter().try_for_each(|target| fuzz_target(target, limit))
 }
@@ -180,16 +180,18 @@ fn all_targets() -> Result<Vec<String>> {
 
 /// Builds a target and returns its binary.
 fn build(target: &str) -> Result<PathBuf> {
-    let version = output(&mut nightly("-vV"))?;
+    let version = output(&mut cargo("-vV"))?;
     let host = version
         .lines()
         .find_map(|it| it.strip_prefix("host: "))
         .context("cargo names no host")?;
     let directory = root().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or("fuzz/target".into()));
-    let mut command = nightly(&format!(
+    let mut command = cargo(&format!(
         "fuzz build {target} --target {host} --codegen-units 16 --sanitizer"
     ));
     command.arg(if is_safe_code(target) { "leak" } else { "address" });
+    // The sanitizers are unstable. An installed nightly may be older than the Rust that the crates require.
+    command.env("RUSTC_BOOTSTRAP", "1");
     if target == "handlers" {
         command.args(["--features", "broker"]);
     }
@@ -246,18 +248,6 @@ fn slice_command(binary: &Path, target: &str, slice: Amount, seed: u64) -> Resul
         .arg(format!("-max_total_time={}", slice.seconds))
         .arg(format!("-seed={}", seed % 1_000_000_007 + 1));
     Ok(command)
-}
-
-/// A cargo of the nightly toolchain: called by its plain name, so that `+nightly` reaches rustup.
-fn nightly(arguments: &str) -> Command {
-    let mut command = Command::new("cargo");
-    command
-        .current_dir(root())
-        .env_remove("RUSTUP_TOOLCHAIN")
-        .env_remove("CARGO")
-        .arg("+nightly")
-        .args(arguments.split_whitespace());
-    command
 }
 
 #[cfg(test)]
