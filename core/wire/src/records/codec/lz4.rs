@@ -167,6 +167,8 @@ pub(super) fn compress(input: &mut dyn BufRead, output: &mut Bounded) -> io::Res
         .block_mode(BlockMode::Independent);
     let mut encoder = FrameEncoder::with_frame_info(frame, output);
     copy(input, &mut encoder)?;
+    // Otherwise a frame of one block gets a content size, which Kafka's client does not write.
+    io::Write::flush(&mut encoder)?;
     encoder.finish()?;
     Ok(())
 }

@@ -86,16 +86,18 @@ fn snappy_is_read_bare_framed_and_in_streams_one_after_another() {
 
 #[test]
 fn lz4_is_written_as_independent_blocks_of_64_kib() {
-    let text = b"abcdefghij".repeat(20_000);
-    let packed = pack(Codec::Lz4, &text);
-    assert_eq!(packed[..4], 0x184d_2204u32.to_le_bytes());
-    assert_eq!(packed[4], 0x60, "version 1, independent blocks, nothing else");
-    assert_eq!(packed[5], 0x40, "blocks of 64 KiB");
-    assert_eq!(
-        packed[6], 0x82,
-        "the checksum Kafka's client writes for the same header"
-    );
-    assert_eq!(unpack(Codec::Lz4, &packed).unwrap(), text);
+    for length in [0, 3, 65_536, 65_537, 200_000] {
+        let text = &b"abcdefghij".repeat(20_000)[..length];
+        let packed = pack(Codec::Lz4, text);
+        assert_eq!(packed[..4], 0x184d_2204u32.to_le_bytes());
+        assert_eq!(packed[4], 0x60, "version 1, independent blocks, nothing else");
+        assert_eq!(packed[5], 0x40, "blocks of 64 KiB");
+        assert_eq!(
+            packed[6], 0x82,
+            "the checksum Kafka's client writes for the same header"
+        );
+        assert_eq!(unpack(Codec::Lz4, &packed).unwrap(), text);
+    }
 }
 
 fn lz4_frame(info: lz4_flex::frame::FrameInfo, content: &[u8]) -> Vec<u8> {
