@@ -196,7 +196,7 @@ impl Release {
 
     /// One of the installed tools, which finds the others first.
     fn tool(&self, program: &str) -> Result<Command> {
-        let own = ["rust/bin", "conda/bin", "python/bin"].map(|it| self.tools.join(it));
+        let own = ["rust/bin", "python/bin", "conda/bin"].map(|it| self.tools.join(it));
         let inherited = std::env::var_os("PATH").unwrap_or_default();
         let path = std::env::join_paths(own.into_iter().chain(std::env::split_paths(&inherited)))?;
         let mut command = Command::new(program);
