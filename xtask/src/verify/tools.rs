@@ -28,9 +28,9 @@ pub(super) const KDC: Tool = tool(
 pub(super) const MINIO: Tool = tool("minio", "micromamba install -c conda-forge minio-server");
 pub(super) const MYPY: Tool = tool("mypy", "pip install mypy");
 pub(super) const NEXTEST: Tool = tool("cargo-nextest", "cargo install --locked cargo-nextest");
-pub(super) const NPM: Tool = tool("npm", "apt install nodejs npm");
+pub(super) const NPM: Tool = tool("npm", "micromamba install -c conda-forge nodejs=26");
 pub(super) const PROMETHEUS: Tool = tool("prometheus", "apt install prometheus");
-pub(crate) const PYTHON: Tool = tool("python3", "apt install python3");
+pub(crate) const PYTHON: Tool = tool("python3", "micromamba install -c conda-forge python=3.14");
 pub(super) const RUFF: Tool = tool("ruff", "pip install ruff");
 pub(super) const VALGRIND: Tool = tool("valgrind", "apt install valgrind");
 pub(super) const ZOOKEEPER: Tool = tool("/usr/share/java/zookeeper.jar", "apt install zookeeper");
