@@ -76,7 +76,7 @@ pub(crate) fn minimize_size(cargo: &mut Command, arch: &str) {
     // Otherwise each optimized crate has its own instance of every generic function.
     let mut flags = vec!["-Zshare-generics=y"];
     if arch == "x86_64" {
-        // Zig links the release at a fixed address anyway, so position-independent code gains nothing.
+        // Zig links the release at a fixed address anyway. `dist` does the same, to stay within the limit.
         flags.extend(["-Crelocation-model=static", "-Zplt=yes"]);
         // With a frame pointer, the unwind tables need no entry for each push and pop.
         flags.push("-Cforce-frame-pointers=yes");
