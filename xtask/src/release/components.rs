@@ -9,7 +9,6 @@ use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 /// How the names of licence files begin, in upper case.
 const LICENCE_FILES: [&str; 5] = ["LICENSE", "LICENCE", "COPYING", "COPYRIGHT", "NOTICE"];
@@ -27,7 +26,7 @@ struct Component {
 /// Writes the SBOM and the notices among the artefacts. Returns the path of the notices.
 pub(super) fn write(release: &Release, archs: &[Arch]) -> Result<PathBuf> {
     let mut components = crates(archs)?;
-    components.extend(console_packages()?);
+    components.extend(console_packages(release)?);
     components.extend(runtime(release)?);
     fs::write(
         release.artefact("sbom.cdx.json"),
@@ -72,10 +71,11 @@ fn crates(archs: &[Arch]) -> Result<Vec<Component>> {
 }
 
 /// Those that are bundled into the console's pages.
-fn console_packages() -> Result<Vec<Component>> {
+fn console_packages(release: &Release) -> Result<Vec<Component>> {
     let console = root().join("console");
     if !console.join("node_modules").exists() {
-        run(Command::new("npm")
+        run(release
+            .tool("npm")?
             .args(["ci", "--no-audit", "--no-fund"])
             .current_dir(&console))?;
     }
