@@ -36,16 +36,16 @@ pub(crate) const JUDGES: [&str; 24] = [
     "import",
 ];
 
+/// Our own clients in those campaigns. One build has them all: each selection of packages enables other features, and
+/// compiles the broker again.
+const CLIENTS: &str = "--package gracchus-client --example rolling \
+    --package gracchus-streams --example counter --example smoke";
+
 /// One of [`JUDGES`], for an optimised build.
 pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
     let mut command = judge(&build::judged()?);
-    if matches!(campaign, "rolling" | "operations") {
-        // Ours is one of the clients.
-        run(cargo(JUDGED).args(["--package", "gracchus-client", "--example", "rolling"]))?;
-    }
-    if matches!(campaign, "exactly-once" | "smoke") {
-        let examples = "--package gracchus-streams --example counter --example smoke";
-        run(cargo(JUDGED).args(examples.split(' ')))?;
+    if matches!(campaign, "rolling" | "operations" | "exactly-once" | "smoke") {
+        run(cargo(JUDGED).args(CLIENTS.split_whitespace()))?;
     }
     command.current_dir(root());
     if campaign == "conformance" {
