@@ -36,16 +36,17 @@ pub(crate) const JUDGES: [&str; 24] = [
     "import",
 ];
 
-/// Our own clients in those campaigns. One build has them all: each selection of packages enables other features, and
-/// compiles the broker again.
-const CLIENTS: &str = "--package gracchus-client --example rolling \
-    --package gracchus-streams --example counter --example smoke";
+/// The packages of our own clients in those campaigns. Every build selects both: another selection enables other features,
+/// and compiles the broker again.
+const CLIENTS: &str = "--package gracchus-client --package gracchus-streams";
 
 /// One of [`JUDGES`], for an optimised build.
 pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
     let mut command = judge(&build::judged()?);
     if matches!(campaign, "rolling" | "operations" | "exactly-once" | "smoke") {
-        run(cargo(JUDGED).args(CLIENTS.split_whitespace()))?;
+        run(&mut cargo(&format!(
+            "{JUDGED} {CLIENTS} --example rolling --example counter --example smoke"
+        )))?;
     }
     command.current_dir(root());
     if campaign == "conformance" {
@@ -66,8 +67,7 @@ pub(crate) fn conformance(campaign: &str, arguments: &[String]) -> Result<()> {
 
 /// Builds the scenarios of the client; where they are. Only cargo knows the name of a test binary.
 fn build_scenarios() -> Result<String> {
-    let mut build = cargo(JUDGED);
-    build.args(["--package", "gracchus-client", "--test", "scenarios"]);
+    let mut build = cargo(&format!("{JUDGED} {CLIENTS} --test scenarios"));
     let messages = output(build.arg("--message-format=json-render-diagnostics"))?;
     let built = messages.lines().find_map(|line| {
         let message: serde_json::Value = serde_json::from_str(line).ok()?;
