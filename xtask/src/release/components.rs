@@ -73,12 +73,11 @@ fn crates(archs: &[Arch]) -> Result<Vec<Component>> {
 /// Those that are bundled into the console's pages.
 fn console_packages(release: &Release) -> Result<Vec<Component>> {
     let console = root().join("console");
-    if !console.join("node_modules").exists() {
-        run(release
-            .tool("npm")?
-            .args(["ci", "--no-audit", "--no-fund"])
-            .current_dir(&console))?;
-    }
+    // Packages of an earlier lockfile would supply the licences of other versions.
+    run(release
+        .tool("npm")?
+        .args(["ci", "--no-audit", "--no-fund"])
+        .current_dir(&console))?;
     let lock: Value = serde_json::from_slice(&fs::read(console.join("package-lock.json"))?)?;
     let mut components = Vec::new();
     for (path, package) in lock["packages"].as_object().context("npm lists no packages")? {
