@@ -246,6 +246,19 @@ class Tail:
                 break
         return self.records
 
+    def caught_up(self) -> Tail:
+        """Reads to the current end offsets. Silence does not show the end: the consumer may be waiting to reconnect."""
+        from confluent_kafka import KafkaException
+        def has_no_lag() -> bool:
+            self.poll()
+            positions = self.consumer.position(self.consumer.assignment())
+            try:
+                return all(max(p.offset, 0) >= self.consumer.get_watermark_offsets(p, 10)[1] for p in positions)
+            except KafkaException:  # The leader is down.
+                return False
+        until("the end of the log", has_no_lag)
+        return self
+
     def values(self, seconds: float = 0.1) -> list[str]:
         return [m.value().decode() for m in self.poll(seconds) if m.value() is not None]
 
