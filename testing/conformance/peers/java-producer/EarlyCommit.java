@@ -38,6 +38,14 @@ public class EarlyCommit {
         });
     }
 
+    static void printEndOffsets(Admin admin, String topic) throws Exception {
+        for (int partition = 0; partition < 2; partition++) {
+            var key = new TopicPartition(topic, partition);
+            long end = admin.listOffsets(Map.of(key, OffsetSpec.latest())).partitionResult(key).get().offset();
+            System.out.println("end offset of partition " + partition + ": " + end);
+        }
+    }
+
     public static void main(String[] arguments) throws Exception {
         String name = "early-commit-" + UUID.randomUUID();
         Admin admin = Admin.create(Map.of("bootstrap.servers", arguments[0]));
@@ -53,11 +61,12 @@ public class EarlyCommit {
         producer.commitTransaction();
         System.out.println("committed; the last send is done: " + last.isDone());
         Thread.sleep(3000);
-        for (int partition = 0; partition < 2; partition++) {
-            var key = new TopicPartition(name, partition);
-            long end = admin.listOffsets(Map.of(key, OffsetSpec.latest())).partitionResult(key).get().offset();
-            System.out.println("end offset of partition " + partition + ": " + end);
-        }
+        printEndOffsets(admin, name);
+        producer.beginTransaction();
+        producer.send(new ProducerRecord<>(name, 1, "", "next")).get();
+        producer.abortTransaction();
+        System.out.println("aborted the next transaction; that send has offset " + last.get().offset());
+        printEndOffsets(admin, name);
         System.exit(0);
     }
 }
