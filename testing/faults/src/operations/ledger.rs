@@ -143,12 +143,14 @@ impl Ledger {
         let rounds = self.of(RECORDS);
         let sum = |count: fn(&Round) -> usize| rounds.iter().copied().map(count).sum::<usize>();
         format!(
-            "{RECORDS}: {} acknowledged on {} clusters, {} lost, {} duplicated, {} other faults; the control {}",
+            "{RECORDS}: {} acknowledged on {} clusters, {} lost, {} duplicated, {} other faults, {} findings; \
+             the control {}",
             sum(|it| it.acknowledged),
             rounds.len(),
             sum(|it| it.lost),
             sum(|it| it.duplicated),
             sum(|it| it.errors),
+            sum(|it| usize::from(it.finding.is_some())),
             if self.has(CONTROL) {
                 "failed, as it must"
             } else {
@@ -195,5 +197,23 @@ mod tests {
         assert_eq!(again.kills("move"), 1);
         assert_eq!(again.findings(), ["move: Refused: no"]);
         assert!(!open("another").has("move"));
+    }
+
+    #[test]
+    fn the_row_of_the_records_counts_a_cluster_that_failed_before_its_check() {
+        let directory = tempfile::tempdir().unwrap();
+        let binary = directory.path().join("binary");
+        std::fs::write(&binary, "build").unwrap();
+        let mut ledger = Ledger::open(&directory.path().join("ledger"), &binary).unwrap();
+        for finding in [None, Some("node 1 did not start".to_owned())] {
+            let round = Round {
+                step: RECORDS.to_owned(),
+                finding,
+                ..Round::default()
+            };
+            ledger.note(round).unwrap();
+        }
+        let row = ledger.records_row();
+        assert!(row.contains("0 other faults, 1 findings;"), "{row}");
     }
 }
