@@ -41,6 +41,8 @@ pub(crate) fn check() -> Result<()> {
 
 /// Adds the current names to the lists.
 pub(crate) fn extend() -> Result<()> {
+    // A release without the Python names would leave the new ones unguarded.
+    tools::require(PYTHON)?;
     for (file, current) in current()? {
         eprintln!("{file}: {} added", add(&path_of(file), current)?);
     }

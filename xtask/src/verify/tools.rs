@@ -100,6 +100,12 @@ pub(crate) fn has(tool: Tool) -> Result<bool> {
     Ok(is_installed)
 }
 
+/// Fails without a tool, also outside CI.
+pub(crate) fn require(tool: Tool) -> Result<()> {
+    ensure!(tool.is_installed(), "{}", tool.advice());
+    Ok(())
+}
+
 /// A developer may go without a program; CI may not.
 pub(super) fn allow_skip(tool: Tool, is_ci: bool) -> Result<()> {
     ensure!(
@@ -121,6 +127,16 @@ mod tests {
         assert!(
             refusal.contains("valgrind is not installed (apt install valgrind)"),
             "{refusal}"
+        );
+    }
+
+    #[test]
+    fn a_required_tool_is_never_skipped() {
+        assert!(require(tool("sh", "")).is_ok());
+        let error = require(tool("no-such-program", "apt install it")).unwrap_err();
+        assert_eq!(
+            error.to_string(),
+            "no-such-program is not installed (apt install it)"
         );
     }
 
