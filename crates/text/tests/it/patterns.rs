@@ -69,3 +69,21 @@ fn a_costly_pattern_is_refused_with_its_limit() {
         );
     }
 }
+
+#[test]
+fn repetitions_count_towards_the_limit_in_every_construct() {
+    for pattern in [
+        "(?<=a|b{600000})x".to_owned(),
+        "(?<=a|(b{1000}){1,600})x".to_owned(),
+        "(?:()(?=a)){999999999}".to_owned(),
+        "(?:()(?=a)){999999999,}".to_owned(),
+        "(?=a{50000})".repeat(10),
+        format!("{}(?=a){}", "(".repeat(9), "){4000000000}".repeat(9)),
+    ] {
+        let error = java(&pattern).map(drop).unwrap_err().to_string();
+        assert!(error.contains("the limit of 1 MiB"), "{pattern}: {error}");
+    }
+    for pattern in [r"\p{L}{1,128}", ".{0,4096}", "(?<=CN=.{0,255})a*", "a{100000}"] {
+        assert!(java(pattern).is_ok(), "{pattern}");
+    }
+}
