@@ -4,6 +4,7 @@
 //! is not for patterns from the network: compile the result of [`translate`] with the crate `regex` for those.
 
 mod classes;
+mod cost;
 mod escapes;
 mod sets;
 mod translator;
@@ -11,9 +12,6 @@ mod translator;
 use fancy_regex::{Captures, Expr, Regex};
 
 pub use translator::translate;
-
-/// The engine bounds neither the automaton of a look-behind, nor the sum of its automata, nor a counted loop.
-const UNROLLED_BYTES_MAX: usize = 1 << 20;
 
 /// Whose syntax a pattern has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -75,11 +73,7 @@ impl Pattern {
     fn new(pattern: &str, dialect: Dialect) -> Result<Pattern, Error> {
         let pattern = translate(pattern, dialect, Alphabet::Unicode)?;
         let tree = Expr::parse_tree(&pattern).map_err(Error::of_engine)?;
-        if unrolled_bytes(&tree.expr) > UNROLLED_BYTES_MAX {
-            return Err(Error::new(
-                "larger than the limit of 1 MiB once its repetitions are expanded",
-            ));
-        }
+        cost::check(&tree.expr)?;
         let compile = |pattern: &str| Regex::new(pattern).map(Box::new).map_err(Error::of_engine);
         Ok(Pattern {
             anywhere: compile(&pattern)?,
@@ -146,21 +140,4 @@ impl Pattern {
             Some(Ok((found.start, found.end, groups)))
         })
     }
-}
-
-/// Estimates the size of an expression with its counted repetitions written out. The parser limits the depth.
-fn unrolled_bytes(expression: &Expr) -> usize {
-    const NODE_BYTES: usize = 4;
-    let content = match expression {
-        Expr::Literal { val: text, .. } | Expr::Delegate { inner: text, .. } => text.len(),
-        Expr::Repeat { child, lo, hi, .. } => {
-            let count = if *hi == usize::MAX { *lo } else { *hi };
-            unrolled_bytes(child).saturating_mul(count.max(1))
-        }
-        _ => expression
-            .children_iter()
-            .map(unrolled_bytes)
-            .fold(0, usize::saturating_add),
-    };
-    content.saturating_add(NODE_BYTES)
 }

@@ -78,12 +78,43 @@ fn repetitions_count_towards_the_limit_in_every_construct() {
         "(?:()(?=a)){999999999}".to_owned(),
         "(?:()(?=a)){999999999,}".to_owned(),
         "(?=a{50000})".repeat(10),
+        r"(a{9999})(\1{9999})(\2{9999})(\3{9999})\4{9999}".to_owned(),
+        r"(a|a)*(?:()(?=a?)){30000}\1b".to_owned(),
+        r"(a|a)*(?:(?:\b){40}){40}\1b".to_owned(),
+        format!("{}a{}", "(?<=".repeat(12), "b?)".repeat(12)),
         format!("{}(?=a){}", "(".repeat(9), "){4000000000}".repeat(9)),
     ] {
         let error = java(&pattern).map(drop).unwrap_err().to_string();
         assert!(error.contains("the limit of 1 MiB"), "{pattern}: {error}");
     }
-    for pattern in [r"\p{L}{1,128}", ".{0,4096}", "(?<=CN=.{0,255})a*", "a{100000}"] {
+    for pattern in [
+        r"\p{L}{1,128}",
+        ".{0,4096}",
+        "(?<=CN=.{0,255})a*",
+        "a{100000}",
+        "(?<=a+(?<!b))c",
+        r"(\p{L}{1,64})(.)\2{100}\1",
+        "(a?){60}",
+        r"(b)(?<=(?=\1).)",
+        "(a?){0,1000}",
+        "(a?b){1000}",
+    ] {
         assert!(java(pattern).is_ok(), "{pattern}");
     }
+}
+
+#[test]
+fn a_look_behind_has_no_back_reference_as_in_java() {
+    for pattern in [
+        r"(b)(?<=\1{1,4})x",
+        r"(?<!(?:\1|c){1,4})(b)",
+        r"(?<n>b)(?<=\k<n>)",
+    ] {
+        let error = java(pattern).map(drop).unwrap_err().to_string();
+        assert_eq!(
+            error, "a look-behind cannot contain a back reference",
+            "{pattern}"
+        );
+    }
+    assert_eq!(java(r"(?<=^)(b)(?=\1).").unwrap().matches("bb"), Ok(true));
 }
