@@ -29,13 +29,9 @@ pub(super) struct Rules {
 
 impl Rules {
     pub(super) fn read(texts: &[String], default_realm: &str) -> Result<Rules, String> {
-        let rule = |text: &String| {
-            match text.as_str() {
+        let rule = |text: &String| match text.as_str() {
             "DEFAULT" => Ok(Rule::Default),
-            _ => Written::read(text).map(Rule::Written).ok_or_else(|| {
-                format!("`{text}` is neither DEFAULT nor RULE:[n:format](regex)s/regex/to/[g][/L|/U] with valid regexes")
-            }),
-        }
+            _ => Written::read(text).map(Rule::Written),
         };
         Ok(Rules {
             rules: texts.iter().map(rule).collect::<Result<_, _>>()?,
@@ -63,30 +59,37 @@ impl Rules {
 }
 
 impl Written {
-    fn read(text: &str) -> Option<Written> {
-        let (head, mut rest) = text.strip_prefix("RULE:[")?.split_once(']')?;
-        let (parts, format) = head.split_once(':')?;
-        let parts = parts.parse().ok()?;
+    fn read(text: &str) -> Result<Written, String> {
+        let malformed =
+            || format!("`{text}` is neither DEFAULT nor RULE:[n:format](regex)s/regex/to/[g][/L|/U]");
+        let compile = |pattern| {
+            regex::java(pattern)
+                .map_err(|cause| format!("`{text}` has the invalid pattern `{pattern}`: {cause}"))
+        };
+        let body = text.strip_prefix("RULE:[").ok_or_else(malformed)?;
+        let (head, mut rest) = body.split_once(']').ok_or_else(malformed)?;
+        let (parts, format) = head.split_once(':').ok_or_else(malformed)?;
+        let parts = parts.parse().ok().ok_or_else(malformed)?;
         let (mut filter, mut substitution) = (None, None);
         if let Some(after) = rest.strip_prefix('(') {
-            let (pattern, after) = after.split_once(')')?;
-            (filter, rest) = (Some(regex::java(pattern).ok()?), after);
+            let (pattern, after) = after.split_once(')').ok_or_else(malformed)?;
+            (filter, rest) = (Some(compile(pattern)?), after);
         }
         if let Some(after) = rest.strip_prefix("s/") {
-            let (from, after) = after.split_once('/')?;
-            let (to, after) = after.split_once('/')?;
-            let from = regex::java(from).ok()?;
+            let (from, after) = after.split_once('/').ok_or_else(malformed)?;
+            let (to, after) = after.split_once('/').ok_or_else(malformed)?;
+            let from = compile(from)?;
             let to = Replacement::of_java(to, &from.group_names());
-            let to = to.is_sound.then_some(to.text)?;
+            let to = to.is_sound.then_some(to.text).ok_or_else(malformed)?;
             substitution = Some((from, to, if after.starts_with('g') { usize::MAX } else { 1 }));
             rest = after.strip_prefix('g').unwrap_or(after);
         }
-        Some(Written {
+        Ok(Written {
             parts,
-            format: pieces(format, parts)?,
+            format: pieces(format, parts).ok_or_else(malformed)?,
             filter,
             substitution,
-            case: mapping::case(rest.strip_prefix('/').unwrap_or(rest))?,
+            case: mapping::case(rest.strip_prefix('/').unwrap_or(rest)).ok_or_else(malformed)?,
         })
     }
 
@@ -176,6 +179,10 @@ mod tests {
             "RULE:[1:$1]/X",
         ] {
             assert!(Rules::read(&[text.to_owned()], "R").is_err(), "{text}");
+        }
+        for text in ["RULE:[1:$1](a{300000})", "RULE:[1:$1]s/a{300000}//"] {
+            let error = Rules::read(&[text.to_owned()], "R").map(drop).unwrap_err();
+            assert!(error.contains("the limit of 1 MiB"), "{error}");
         }
     }
 }
