@@ -1,17 +1,21 @@
 //! Refuses patterns that are too costly to compile or match. `fancy-regex` does not bound the sum of its automata, and its
 //! backtrack limit does not count the iterations of a counted loop.
 
-use fancy_regex::{Expr, LookAround};
+use fancy_regex::{Assertion, Expr, LookAround};
 
 use super::Error;
 
 /// The limit on a pattern's text with its counted repetitions expanded.
 const BYTES_MAX: usize = 1 << 20;
 const NODE_BYTES: usize = 4;
+/// A short class such as `[^a]` takes many states in UTF-8.
+const CLASS_BYTES_MIN: usize = 32;
 /// The fixed cost of a look-around's own automaton.
 const LOOK_AROUND_BYTES: usize = 4 << 10;
-/// The text does not bound the required iterations that match nothing, so this does: to fewer than 64.
+/// The text does not bound iterations that match nothing, so this does: to fewer than 64.
 const EMPTY_ITERATION_BYTES: usize = BYTES_MAX / 64;
+/// A match keeps every group for every state, so more groups lower the limit.
+const FREE_GROUPS: usize = 16;
 
 #[derive(Clone, Copy)]
 struct Cost {
@@ -19,65 +23,92 @@ struct Cost {
     can_be_empty: bool,
 }
 
-const EMPTY: Cost = Cost {
-    bytes: 0,
-    can_be_empty: true,
-};
-
-pub(super) fn check(pattern: &Expr) -> Result<(), Error> {
-    cost(pattern, false, &mut Vec::new()).map(drop)
+struct Estimator {
+    backtracks: bool,
+    /// The capturing groups so far; `None` while one is open.
+    groups: Vec<Option<Cost>>,
 }
 
-/// `groups` has the capturing groups that began earlier. The parser limits the depth of the recursion.
-fn cost(expression: &Expr, is_behind: bool, groups: &mut Vec<Cost>) -> Result<Cost, Error> {
-    let (bytes, can_be_empty) = match expression {
-        Expr::Literal { val: text, .. } | Expr::Delegate { inner: text, .. } => (text.len(), false),
-        // The engine would copy the group into the look-behind's automaton.
-        Expr::Backref { .. } if is_behind => {
-            return Err(Error::new("a look-behind cannot contain a back reference"));
-        }
-        Expr::Backref { group, .. } => {
-            let group = groups.get(group.wrapping_sub(1)).unwrap_or(&EMPTY);
-            (group.bytes, group.can_be_empty)
-        }
-        Expr::Group(child) => {
-            let index = groups.len();
-            groups.push(EMPTY);
-            groups[index] = cost(child, is_behind, groups)?;
-            (groups[index].bytes, groups[index].can_be_empty)
-        }
-        Expr::LookAround(child, kind) => {
-            let is_behind = matches!(kind, LookAround::LookBehind | LookAround::LookBehindNeg);
-            // A look-behind can be compiled twice, in both directions.
-            let copies = if is_behind { 2 } else { 1 };
-            let child = cost(child, is_behind, groups)?;
-            (LOOK_AROUND_BYTES + copies * child.bytes, true)
-        }
-        Expr::Repeat { child, lo, hi, .. } => {
-            let child = cost(child, is_behind, groups)?;
-            let count = if *hi == usize::MAX { *lo } else { *hi };
-            let mut bytes = child.bytes.saturating_mul(count.max(1));
-            if child.can_be_empty && *lo > 1 {
-                bytes = bytes.max(EMPTY_ITERATION_BYTES.saturating_mul(*lo));
-            }
-            (bytes, child.can_be_empty || *lo == 0)
-        }
-        _ => {
-            let children = expression.children_iter().map(|it| cost(it, is_behind, groups));
-            let children = children.collect::<Result<Vec<_>, _>>()?;
-            let can_be_empty = match expression {
-                Expr::Alt(_) => children.iter().any(|it| it.can_be_empty),
-                Expr::Any { .. } => false,
-                _ => children.iter().all(|it| it.can_be_empty),
-            };
-            let bytes = children.iter().map(|it| it.bytes).fold(0, usize::saturating_add);
-            (bytes, can_be_empty)
-        }
+pub(super) fn check(pattern: &Expr) -> Result<(), Error> {
+    let mut estimator = Estimator {
+        backtracks: backtracks(pattern),
+        groups: Vec::new(),
     };
-    match bytes.saturating_add(NODE_BYTES) {
-        bytes @ ..=BYTES_MAX => Ok(Cost { bytes, can_be_empty }),
+    let bytes = estimator.cost(pattern, false)?.bytes;
+    within_limit(bytes.saturating_mul(estimator.groups.len()) / FREE_GROUPS).map(drop)
+}
+
+fn within_limit(bytes: usize) -> Result<usize, Error> {
+    match bytes {
+        ..=BYTES_MAX => Ok(bytes),
         _ => Err(Error::new(
             "larger than the limit of 1 MiB once its repetitions are expanded",
         )),
+    }
+}
+
+/// Whether the engine may run the expression by backtracking, instead of in linear time.
+fn backtracks(expression: &Expr) -> bool {
+    matches!(
+        expression,
+        Expr::LookAround(..)
+            | Expr::Backref { .. }
+            | Expr::AtomicGroup(_)
+            | Expr::Assertion(Assertion::WordBoundary | Assertion::NotWordBoundary)
+    ) || expression.children_iter().any(backtracks)
+}
+
+impl Estimator {
+    /// The parser limits the depth of the recursion.
+    fn cost(&mut self, expression: &Expr, is_behind: bool) -> Result<Cost, Error> {
+        let (bytes, can_be_empty) = match expression {
+            Expr::Literal { val, .. } => (val.len(), false),
+            Expr::Delegate { inner, .. } => (inner.len().max(CLASS_BYTES_MIN), false),
+            Expr::Any { .. } => (CLASS_BYTES_MIN, false),
+            // The engine would copy the group into the look-behind's automaton.
+            Expr::Backref { .. } if is_behind => {
+                return Err(Error::new("a look-behind cannot contain a back reference"));
+            }
+            Expr::Backref { group, .. } => match self.groups.get(group.wrapping_sub(1)) {
+                Some(Some(group)) => (group.bytes, group.can_be_empty),
+                _ => return Err(Error::new("a back reference must follow its group")),
+            },
+            Expr::Group(child) => {
+                let index = self.groups.len();
+                self.groups.push(None);
+                let child = self.cost(child, is_behind)?;
+                self.groups[index] = Some(child);
+                (child.bytes, child.can_be_empty)
+            }
+            Expr::LookAround(child, kind) => {
+                let is_behind = matches!(kind, LookAround::LookBehind | LookAround::LookBehindNeg);
+                // A look-behind can be compiled twice, in both directions.
+                let copies = if is_behind { 2 } else { 1 };
+                let child = self.cost(child, is_behind)?;
+                (LOOK_AROUND_BYTES + copies * child.bytes, true)
+            }
+            Expr::Repeat { child, lo, hi, .. } => {
+                let mut child = self.cost(child, is_behind)?;
+                let count = if *hi == usize::MAX { *lo } else { *hi }.max(1);
+                if self.backtracks && child.can_be_empty && count > 1 {
+                    child.bytes = child.bytes.max(EMPTY_ITERATION_BYTES);
+                }
+                (child.bytes.saturating_mul(count), child.can_be_empty || *lo == 0)
+            }
+            _ => {
+                let children = expression.children_iter().map(|it| self.cost(it, is_behind));
+                let children = children.collect::<Result<Vec<_>, _>>()?;
+                let can_be_empty = match expression {
+                    Expr::Alt(_) => children.iter().any(|it| it.can_be_empty),
+                    _ => children.iter().all(|it| it.can_be_empty),
+                };
+                let bytes = children.iter().map(|it| it.bytes).fold(0, usize::saturating_add);
+                (bytes, can_be_empty)
+            }
+        };
+        Ok(Cost {
+            bytes: within_limit(bytes.saturating_add(NODE_BYTES))?,
+            can_be_empty,
+        })
     }
 }

@@ -9,7 +9,7 @@ mod escapes;
 mod sets;
 mod translator;
 
-use fancy_regex::{Captures, Expr, Regex};
+use fancy_regex::{Captures, Expr, Regex, RegexBuilder};
 
 pub use translator::translate;
 
@@ -74,7 +74,11 @@ impl Pattern {
         let pattern = translate(pattern, dialect, Alphabet::Unicode)?;
         let tree = Expr::parse_tree(&pattern).map_err(Error::of_engine)?;
         cost::check(&tree.expr)?;
-        let compile = |pattern: &str| Regex::new(pattern).map(Box::new).map_err(Error::of_engine);
+        let compile = |pattern: &str| {
+            // The optimizer of 0.22 can duplicate a capturing group, which renumbers the later ones.
+            let regex = RegexBuilder::new(pattern).optimize(false).build();
+            regex.map(Box::new).map_err(Error::of_engine)
+        };
         Ok(Pattern {
             anywhere: compile(&pattern)?,
             whole: compile(&format!("^(?:{pattern})$"))?,

@@ -80,7 +80,10 @@ fn repetitions_count_towards_the_limit_in_every_construct() {
         "(?=a{50000})".repeat(10),
         r"(a{9999})(\1{9999})(\2{9999})(\3{9999})\4{9999}".to_owned(),
         r"(a|a)*(?:()(?=a?)){30000}\1b".to_owned(),
-        r"(a|a)*(?:(?:\b){40}){40}\1b".to_owned(),
+        r"(a|a)*(?:(?:\b){40}){40}b".to_owned(),
+        r"(a|a)*()\2{0,100000}+\1b".to_owned(),
+        "()".repeat(120) + "b+|a{200000}",
+        "(?s)(?<=.{1,100000})x".to_owned(),
         format!("{}a{}", "(?<=".repeat(12), "b?)".repeat(12)),
         format!("{}(?=a){}", "(".repeat(9), "){4000000000}".repeat(9)),
     ] {
@@ -94,12 +97,28 @@ fn repetitions_count_towards_the_limit_in_every_construct() {
         "a{100000}",
         "(?<=a+(?<!b))c",
         r"(\p{L}{1,64})(.)\2{100}\1",
-        "(a?){60}",
+        "(?=a)(a?){60}",
+        "([^,]*,?){64}",
+        r"(?:(?:[a-z]*-?){2}\.){1,127}",
         r"(b)(?<=(?=\1).)",
         "(a?){0,1000}",
         "(a?b){1000}",
     ] {
         assert!(java(pattern).is_ok(), "{pattern}");
+    }
+}
+
+#[test]
+fn groups_keep_their_numbers() {
+    let pattern = java(r"^CN=(\w)+ ?(\w)+,OU=(.*)$").unwrap();
+    assert_eq!(pattern.replace("CN=ab cd,OU=ops", "${3}", 1).unwrap(), "ops");
+}
+
+#[test]
+fn a_back_reference_follows_its_group() {
+    for pattern in [r"(\2|a)(b)", r"(a\1?)", r"(a)\2"] {
+        let error = java(pattern).map(drop).unwrap_err().to_string();
+        assert_eq!(error, "a back reference must follow its group", "{pattern}");
     }
 }
 
