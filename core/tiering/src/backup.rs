@@ -1,7 +1,9 @@
 //! What `gracchus cluster restore` needs beside the records: metadata, schemas and group offsets.
 //!
-//! Each part is one object that its broker overwrites. A deposed broker can only put back a slightly older state.
+//! Each part is one object that its broker overwrites. A deposed broker's delayed write can put back an older state, so the
+//! [`Writer`] regularly compares its parts with the bucket.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 use bytes::Bytes;
@@ -76,6 +78,58 @@ impl Part {
             .await?
             .map(|(bytes, _)| unseal(&key, &bytes))
             .transpose()
+    }
+}
+
+/// Writes one broker's parts when they change, and when the bucket no longer has them.
+#[derive(Debug, Default)]
+pub struct Writer {
+    /// The fingerprint that this broker last wrote.
+    written: BTreeMap<Part, u64>,
+    /// The parts that the bucket was known to have in this interval.
+    verified: BTreeSet<Part>,
+    /// When the interval ends, by the steady clock.
+    expiry_ms: Option<i64>,
+}
+
+impl Writer {
+    /// Once in each interval, has the next write of an unchanged part compare it with the bucket.
+    pub fn expire(&mut self, steady_ms: i64, interval_ms: i64) {
+        if self.expiry_ms.is_none_or(|expiry_ms| steady_ms >= expiry_ms) {
+            self.verified.clear();
+            self.expiry_ms = Some(steady_ms.saturating_add(interval_ms));
+        }
+    }
+
+    /// Writes a part if it has changed. An unchanged one replaces another content only if the broker is still sure to own it,
+    /// because a deposed broker would otherwise keep replacing its successor's.
+    pub async fn write(
+        &mut self,
+        bucket: &dyn Bucket,
+        cluster_id: &str,
+        (part, content): (Part, &TierBackup),
+        is_owner: impl FnOnce() -> bool,
+    ) -> Result<(), TierError> {
+        let wanted = fingerprint(content);
+        if self.written.get(&part) == Some(&wanted) {
+            if self.verified.contains(&part) {
+                return Ok(());
+            }
+            // An unreadable object is replaced too.
+            if matches!(part.read(bucket, cluster_id).await, Ok(Some(it)) if fingerprint(&it) == wanted) {
+                self.verified.insert(part);
+                return Ok(());
+            }
+            if !is_owner() {
+                return Ok(());
+            }
+        }
+        // A write that fails may still be applied.
+        self.written.remove(&part);
+        part.write(bucket, cluster_id, content).await?;
+        self.written.insert(part, wanted);
+        self.verified.insert(part);
+        Ok(())
     }
 }
 

@@ -1,5 +1,6 @@
 //! A leader and its task on a simulated disk and a bucket in memory.
 
+mod backups;
 mod clock;
 mod damage;
 mod gaps;

@@ -1,5 +1,5 @@
 //! Writes this broker's parts of the backup: the offsets of the groups that it coordinates, the schemas if it leads their topic,
-//! and the metadata if it is the chosen one. An unchanged part is not written again.
+//! and the metadata if it is the chosen one. A part that the bucket has already is not written again.
 
 use std::collections::BTreeMap;
 
@@ -13,7 +13,7 @@ use model::Offset;
 use replication::{FetchRefused, Isolation, OffsetQuery};
 use storage::AbortedTransaction;
 use tiering::backup::{
-    Part, SCHEMAS_TOPIC, TierBackup, TierBackupOffset, TierBackupRecord, encode_metadata, fingerprint,
+    Part, SCHEMAS_TOPIC, TierBackup, TierBackupOffset, TierBackupRecord, Writer, encode_metadata,
 };
 use tiering::{Bucket, TierError};
 use wire::records::{BatchHeader, DecompressionLimit, Entry, entries};
@@ -23,7 +23,7 @@ pub(super) struct Backups {
     /// When the next one is due, by the steady clock.
     due_ms: Option<i64>,
     has_new_metadata: bool,
-    written: BTreeMap<Part, u64>,
+    writer: Writer,
 }
 
 impl Backups {
@@ -40,6 +40,8 @@ impl Backups {
         image: Option<&Image>,
     ) -> Result<(), TierError> {
         let is_due = self.due_ms.is_none_or(|due_ms| steady_ms() >= due_ms);
+        let interval_ms = node.config.remote.backup_interval_ms;
+        self.writer.expire(steady_ms(), interval_ms);
         if let Some(image) = image.filter(|_| is_due || self.has_new_metadata) {
             let records = encode_metadata(image)?;
             self.write(
@@ -62,12 +64,6 @@ impl Backups {
             .replicas()
             .partition(SCHEMAS_TOPIC, 0)
             .filter(|it| it.led_in().is_some());
-        // Another broker may write a part while this one does not own it.
-        self.written.retain(|part, _| match part {
-            Part::Metadata => image.is_some(),
-            Part::Schemas => schemas.is_some(),
-            Part::Offsets(_) => offsets.iter().any(|(own, _)| own == part),
-        });
         for (part, content) in offsets {
             self.write(node, bucket, part, content).await?;
         }
@@ -86,7 +82,7 @@ impl Backups {
             )
             .await?;
         }
-        self.due_ms = Some(steady_ms().saturating_add(node.config.remote.backup_interval_ms));
+        self.due_ms = Some(steady_ms().saturating_add(interval_ms));
         Ok(())
     }
 
@@ -97,14 +93,11 @@ impl Backups {
         part: Part,
         mut content: TierBackup,
     ) -> Result<(), TierError> {
-        let fingerprint = fingerprint(&content);
-        if self.written.get(&part) != Some(&fingerprint) {
-            self.written.remove(&part);
-            content.written_ms = now_ms();
-            part.write(bucket, &node.cluster_id, &content).await?;
-            self.written.insert(part, fingerprint);
-        }
-        Ok(())
+        content.written_ms = now_ms();
+        let is_owner = || !node.metadata.may_be_deposed(steady_ms()) && !node.metadata.is_overtaken();
+        self.writer
+            .write(bucket, &node.cluster_id, (part, &content), is_owner)
+            .await
     }
 }
 

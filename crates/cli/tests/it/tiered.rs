@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::gracchus::{Dev, Done, run, run_connected};
 use crate::growing::{Site, until};
 use crate::share_groups::words;
-use crate::three_nodes::Cluster;
+use crate::three_nodes::{Cluster, IDS};
 use crate::web::{ask, ask_for_text};
 
 /// Segments of some 70 records, none of which stays local once it is uploaded.
@@ -158,16 +158,13 @@ fn check_restore(old: Cluster, settings: &str) {
         new.path(1, "properties")
     );
     let shell = Shell(new.addresses[0].clone());
-    until(|| {
+    testkit::Poll::new(180, 200).retry(|| {
         let plan = json(shell.run(&format!("{restore} --dry-run")));
-        [
-            ("groups", 2),
-            ("acls", 1),
-            ("quotas", 1),
-            ("other_configurations", 1),
-        ]
-        .iter()
-        .all(|(name, count)| plan[name] == *count)
+        let counts = ["groups", "acls", "quotas", "other_configurations"].map(|name| &plan[name]);
+        let logs = || IDS.map(|id| old.log(id)).join("\n");
+        (counts == [2, 1, 1, 1])
+            .then_some(())
+            .ok_or_else(|| format!("{plan}\n{}", logs()))
     });
     assert!(
         !shell.run("topic list").ok().contains("plain"),
@@ -285,6 +282,35 @@ fn a_restart_keeps_the_start_and_a_broker_without_its_bucket_does_not_start() {
         .ok();
     until(|| pieces(bucket.path()).is_empty());
     assert_eq!(shell.offset("t", "earliest"), shell.offset("t", "earliest-local"));
+}
+
+#[test]
+fn a_backup_that_a_delayed_write_has_replaced_is_written_again() {
+    let bucket = tempfile::tempdir().unwrap();
+    let (_node, shell) = dev(bucket.path(), &[]);
+    shell.run(&format!("topic create t -p 1 {TIERED}")).ok();
+    let backup_with = |topic: &str| {
+        testkit::Poll::new(60, 50).retry(|| {
+            let cluster = fs::read_dir(bucket.path().join("clusters"))
+                .ok()
+                .and_then(|mut it| it.next());
+            let path = cluster.ok_or("no cluster")?.unwrap().path().join("metadata");
+            let bytes = fs::read(&path).unwrap_or_default();
+            match String::from_utf8_lossy(&bytes).contains(topic) {
+                true => Ok((path, bytes)),
+                false => Err(format!("the backup lacks {topic}")),
+            }
+        })
+    };
+    shell.run("topic create first-topic -p 1").ok();
+    let (path, stale) = backup_with("first-topic");
+    shell.run("topic create second-topic -p 1").ok();
+    backup_with("second-topic");
+
+    let delayed = bucket.path().join("delayed");
+    fs::write(&delayed, stale).unwrap();
+    fs::rename(delayed, path).unwrap();
+    backup_with("second-topic");
 }
 
 /// KAFKA-16711.
