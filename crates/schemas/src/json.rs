@@ -11,7 +11,14 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use crate::formats::{Definition, Parsed, PerType, read_header, registry, write_header};
+use crate::json_patterns::{Limits, Patterns, completed};
 use crate::protocol::SchemaType;
+
+/// The engines' defaults.
+const PATTERN_LIMITS: Limits = Limits {
+    compiled_bytes: 10 << 20,
+    backtracks: 1_000_000,
+};
 
 /// A type that has a JSON schema.
 pub trait JsonSchemaType {
@@ -61,14 +68,19 @@ impl Rules {
             if self.root.get("$schema").is_none() {
                 options = options.with_draft(Draft::Draft7);
             }
+            let mut patterns = Patterns::default();
+            patterns.add(&self.root);
+            for import in self.definition.needs() {
+                patterns.add(&serde_json::from_str(import.definition.text()).unwrap_or_default());
+            }
+            let options = patterns.configure(options, PATTERN_LIMITS)?;
             options.build(&self.root).map_err(|error| error.to_string())
         });
         let unusable = |error| SerdeError::Invalid(format!("unusable schema: {error}"));
         let value: Value = serde_json::from_slice(payload).map_err(SerdeError::invalid)?;
-        validator
-            .as_ref()
-            .map_err(unusable)?
-            .validate(&value)
+        let validator = validator.as_ref().map_err(unusable)?;
+        completed(|| validator.validate(&value))
+            .map_err(SerdeError::Invalid)?
             .map_err(|error| {
                 // Without the value, which would end up in logs.
                 SerdeError::Invalid(format!(

@@ -13,6 +13,8 @@ mod formats;
 mod http;
 #[cfg(feature = "json-schema")]
 mod json;
+#[cfg(feature = "json-schema")]
+mod json_patterns;
 mod memory;
 #[cfg(feature = "protobuf")]
 mod protobuf;

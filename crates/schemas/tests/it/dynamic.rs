@@ -484,6 +484,92 @@ fn a_pattern_is_paid_for_by_its_states_and_by_how_often_it_looks_around() {
 }
 
 #[test]
+fn a_pattern_matches_the_same_values_whatever_other_patterns_the_schema_has() {
+    for (pattern, valid, invalid) in [
+        ("^(?:[a-z]+(?:-[a-z]+)?)+$", "a-b", "a-b-c"),
+        (r"^(?:\w+\.?\w*)+$", "a.b.", "a.."),
+        ("^(?=.)(?:[a-z]+(?:-[a-z]+)?)+$", "a-b", "a-b-c"),
+        (r"^(a)+b?(a)+(c)\3$", "aacc", "aaca"),
+        (r"^(?=.*\d)(?!.*\s).{4,64}$", "abc1", "ab 1"),
+        (r"\bb\b", "a b", "ab"),
+        ("^.{1,9000}$", "a", ""),
+        ("^(?=.*a).{1,9000}$", "ba", "b"),
+        (r"^\p{Alnum}+$", "a1", "a-"),
+        (r"^(?!\s).{1,4000}(?<!\s)$", "a b", "a "),
+        ("^(?:(?!--).){1,4096}$", "a-b", "a--b"),
+        (r"^[\p{L} ]{1,100}(?<! )$", "é a", "é "),
+        ("^(?!x)(?:[a-z]+(?:-[a-z]+)?)+$", "a-b", "a-b-c"),
+    ] {
+        for beside in [
+            json!({}),
+            json!({"pattern": "(?<!a)b"}),
+            json!({"patternProperties": {"^(?!x-)": {}}}),
+        ] {
+            let codec = rules(&json!({"properties": {"a": {"pattern": pattern}, "b": beside}}));
+            write(&codec, &json!({"a": valid})).unwrap();
+            write(&codec, &json!({"a": 1})).unwrap();
+            refused(
+                write(&codec, &json!({"a": invalid})),
+                &format!("at `/a`: value does not match \"{pattern}\""),
+            );
+        }
+    }
+}
+
+#[test]
+fn patterns_of_property_names_decide_what_is_additional() {
+    for (pattern, valid, invalid) in [
+        ("^(?:[a-z]+(?:-[a-z]+)?)+$", "a-b", "a-b-c"),
+        ("^(?!x-)", "a", "x-a"),
+        (r"^\p{Alnum}+$", "a1", "a-"),
+    ] {
+        let codec = rules(&json!({"patternProperties": {pattern: {"pattern": "(?<!a)b"}},
+            "additionalProperties": false}));
+        write(&codec, &json!({valid: "b"})).unwrap();
+        refused(write(&codec, &json!({valid: "ab"})), "does not match");
+        refused(write(&codec, &json!({invalid: "b"})), "not allowed");
+    }
+}
+
+#[test]
+fn a_pattern_is_bounded_as_a_whole() {
+    let look_aheads = String::from_iter((0..40).map(|n| format!("(?=(?:ab){{1500}}{n})")));
+    let doubled = (0..13).fold("a".to_owned(), |it, _| format!("(?:{it})+b?(?:{it})+"));
+    let look_behinds = (0..30).fold("b".to_owned(), |it, _| format!("(?<={it}a+)"));
+    for (pattern, cause) in [
+        (&*look_aheads, "unusable schema"),
+        (&format!("^{look_aheads}"), "unusable schema"),
+        ("(?:(?:(?=a)()){999999999}){999999999}", "too large"),
+        ("(?!a)(?:(?:b{999999999}){999999999}){999999999}", "too large"),
+        (
+            r"(a{2000})(\1{2000})(\2{2000})(\3{2000})(\4{2000})\5{2000}",
+            "too large",
+        ),
+        (r"(?=a)(a\g<1>?\g<1>?\g<1>?)", "subroutine"),
+        (r"(a{0,8000})(?<=\1)", "back reference"),
+        (&format!("(?=a){doubled}"), "16384 elements"),
+        (&look_behinds, "16384 elements"),
+        (&r"\pL".repeat(300_000), "Unicode classes"),
+    ] {
+        for mut schema in [
+            json!({"pattern": pattern}),
+            json!({"patternProperties": {pattern: {}}}),
+        ] {
+            schema["$schema"] = "https://json-schema.org/draft/2020-12/schema".into();
+            refused(write(&rules(&schema), &json!(1)), cause);
+        }
+    }
+}
+
+#[test]
+fn a_match_that_reaches_the_backtrack_limit_fails_the_value_even_under_not() {
+    let codec = rules(&json!({"not": {"pattern": r"^(?:(a|aa)+\1b|a+c)"}}));
+    let value = json!(format!("{}c", "a".repeat(40)));
+    refused(write(&codec, &value), "cannot match the pattern");
+    write(&codec, &json!("x")).unwrap();
+}
+
+#[test]
 fn long_names_are_not_copied_for_each_part_under_them() {
     let (long, parts) = ("a".repeat(100_000), vec![json!({"type": "object"}); 3000]);
     let error = write(

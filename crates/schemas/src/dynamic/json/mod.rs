@@ -6,11 +6,12 @@ use std::error::Error;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use jsonschema::{Draft, PatternOptions, Registry, Retrieve, Uri, Validator};
+use jsonschema::{Draft, Registry, Retrieve, Uri, Validator};
 use serde_json::{Map, Value};
 
 use super::row::{Cells, Column};
 use super::{Budget, MEMBER_BYTES, OBJECT_BYTES, Resolved, TEXT_BYTES_MAX, VALUE_BYTES, pattern};
+use crate::json_patterns::{Limits, Patterns, completed};
 
 const BASE: &str = "json-schema:///";
 /// About a second of a validator's work, and how deep it may recurse.
@@ -185,10 +186,16 @@ impl Rules {
         let draft = Draft::Draft7.detect(&self.root);
         let registry = Registry::new().retriever(imports()).draft(draft);
         let registry = registry.add(BASE, self.root.clone())?.prepare()?;
-        let share = (PATTERN_BYTES_MAX / (1 + size.patterns)).min(ONE_PATTERN_BYTES_MAX);
-        let patterns = PatternOptions::fancy_regex().backtrack_limit(20_000);
+        let limits = Limits {
+            compiled_bytes: (PATTERN_BYTES_MAX / (1 + size.patterns)).min(ONE_PATTERN_BYTES_MAX),
+            backtracks: 20_000,
+        };
+        let mut patterns = Patterns::default();
+        for text in self.resolved.texts() {
+            patterns.add(&decode(text.as_bytes()).unwrap_or_default());
+        }
         let options = jsonschema::options().with_retriever(imports()).with_draft(draft);
-        let options = options.with_pattern_options(patterns.size_limit(share).dfa_size_limit(share));
+        let options = patterns.configure(options, limits)?;
         let validator = options.build(&self.root).map_err(|error| error.to_string())?;
         Ok(Compiled {
             draft,
@@ -216,7 +223,7 @@ impl Rules {
             .foresee(value)
             .map_err(|error| format!("cannot validate the value: {error}"))?;
         serde_json::to_writer(&mut *out, value).map_err(|error| error.to_string())?;
-        if compiled.validator.is_valid(value) {
+        if completed(|| compiled.validator.is_valid(value))? {
             return Ok(());
         }
         Err(
