@@ -76,7 +76,7 @@ impl Budget {
             | Expr::Concat(_)
             | Expr::Alt(_) => {}
             Expr::Repeat { lo, hi, .. } => {
-                length = length.saturating_mul(if *hi == usize::MAX { *lo } else { *hi })
+                length = length.saturating_mul(if *hi == usize::MAX { *lo } else { *hi.max(lo) })
             }
             Expr::Group(_) => *longest_group = length.max(*longest_group),
             Expr::LookAround(child, _) | Expr::AtomicGroup(child) => {

@@ -548,6 +548,7 @@ fn a_pattern_is_bounded_as_a_whole() {
         (r"(?=a)(a\g<1>?\g<1>?\g<1>?)", "subroutine"),
         (r"(a{0,8000})(?<=\1)", "back reference"),
         (&format!("(?=a){doubled}"), "16384 elements"),
+        ("(?=a)(?:bb){10000000000000000000,1}", "too large"),
         (&look_behinds, "16384 elements"),
         (&r"\pL".repeat(300_000), "Unicode classes"),
     ] {
