@@ -32,7 +32,8 @@ def authority(name):
     """All have the same subject, so that a client shows a forged certificate as readily as a true one."""
     for file, text in ("openssl.conf", CONFIGURATION), ("issued", ""), ("serial", "01\n"):
         pathlib.Path(file).write_text(text)
-    openssl(f"req -x509 -newkey {EC} -nodes -keyout {name}.key -subj /CN=authority -days 8 -out {name}.crt")
+    usage = "keyUsage=critical,keyCertSign,cRLSign"  # Python's default context requires it.
+    openssl(f"req -x509 -newkey {EC} -nodes -keyout {name}.key -subj /CN=authority -days 8 -addext {usage} -out {name}.crt")
 
 
 def issue(name, subject, by="authority", key=EC, seconds=WEEK):
