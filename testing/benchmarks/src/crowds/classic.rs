@@ -22,6 +22,7 @@ struct Joined {
     code: i16,
     generation: i32,
     id: String,
+    is_leader: bool,
     /// How many members the leader is told of.
     members: usize,
 }
@@ -46,10 +47,11 @@ fn join(crowd: &Crowd<'_>, member: usize, id: &str) -> Frame {
 fn joined(answer: &[u8]) -> Result<Joined> {
     let mut answer = Answer::new(answer);
     let (_throttle, code, generation) = (answer.i32()?, answer.i16()?, answer.i32()?);
-    let (_protocol, _leader, id) = (answer.bytes()?, answer.bytes()?, answer.string()?);
+    let (_protocol, leader, id) = (answer.bytes()?, answer.string()?, answer.string()?);
     Ok(Joined {
         code,
         generation,
+        is_leader: leader == id,
         id,
         members: answer.length()?.unwrap_or(0),
     })
@@ -119,12 +121,16 @@ pub(super) fn gather(crowd: &Crowd<'_>, settled: &mut dyn FnMut()) -> Result<usi
             views.push(view);
         }
     }
-    let Some(leader) = views.first().filter(|view| view.members == members.len()) else {
+    // A full group rejects the last to join. If that is the first member, another one leads.
+    let leader = views.iter().find(|view| view.is_leader);
+    let Some(leader) = leader.filter(|view| view.members == members.len()) else {
         bail!("the leader does not know all {} members", members.len());
     };
     // Each is assigned its own id: the coordinator does not read that.
     let all: Vec<(&str, &str)> = members.iter().map(|it| (&*it.id, &*it.id)).collect();
-    for Member { id, .. } in &members {
+    // The leader first, because the others wait for its assignment.
+    let followers = members.iter().map(|it| &it.id).filter(|id| **id != leader.id);
+    for id in [&leader.id].into_iter().chain(followers) {
         let assigned = if *id == leader.id { &all[..] } else { &[] };
         let answer = line.call(requests::sync_group(crowd.group, leader.generation, id, assigned))?;
         let mut answer = Answer::new(&answer);
