@@ -191,6 +191,7 @@ impl Connection {
 
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<End> {
         let now = Instant::now();
+        self.info.unmute_if_expired();
         if let Err(end) = self.work(context, now) {
             return Poll::Ready(end);
         }

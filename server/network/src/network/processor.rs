@@ -280,17 +280,26 @@ async fn serve(accepted: Accepted<Registered>, shared: Rc<Shared>, end_log: Arc<
 
 #[cfg(test)]
 mod tests {
+    use std::io::{Read as _, Write as _};
+    use std::net::{IpAddr, TcpListener};
     use std::sync::OnceLock;
     use std::sync::atomic::AtomicI64;
+    use std::task::Context;
 
     use broker_config::{ANONYMOUS, ListenerUse, NodeConfig};
+    use bytes::Bytes;
+    use wire::Segment;
 
     use super::*;
+    use crate::network::SaslGate;
     use crate::network::limits::ConnectionLimits;
-    use crate::request::{ConnectionInfo, ListenerInfo};
+    use crate::request::{CloseReason, ConnectionInfo, ListenerInfo, Outcome, Request};
 
     fn accepted() -> Accepted<Registered> {
-        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        connected_to(&TcpListener::bind("127.0.0.1:0").unwrap(), &Sockets::new(None))
+    }
+
+    fn connected_to(listener: &TcpListener, sockets: &Arc<Sockets>) -> Accepted<Registered> {
         let address = listener.local_addr().unwrap();
         let config = NodeConfig::from_properties(testkit::settings(&[])).unwrap();
         let info = ConnectionInfo {
@@ -310,15 +319,17 @@ mod tests {
             lacks_idempotence: false.into(),
             at_end: OnceLock::new(),
         };
+        let socket = std::net::TcpStream::connect(address).unwrap();
+        socket.set_nonblocking(true).unwrap();
         Accepted {
-            socket: std::net::TcpStream::connect(address).unwrap(),
+            socket,
             tls: None,
             info: Arc::new(info),
             permit: Arc::new(ConnectionLimits::new(&config.network))
                 .take(address.ip())
                 .unwrap(),
         }
-        .register(&Sockets::new(None))
+        .register(sockets)
         .unwrap()
     }
 
@@ -342,5 +353,92 @@ mod tests {
         assert_eq!(loads(), [0, 4]);
         hand_over(&processors, accepted()).await;
         assert_eq!(loads(), [1, 4], "it keeps up again");
+    }
+
+    const THROTTLE_MS: u16 = 20;
+
+    /// Echoes each frame and throttles its sender. Then it holds up the connection's poll until that throttle has expired.
+    struct Preempted;
+
+    impl Service for Preempted {
+        fn connection_delay(&self, _: IpAddr) -> Option<Duration> {
+            Some(Duration::ZERO)
+        }
+
+        fn gate(&self, _: &ConnectionInfo) -> Option<Box<dyn SaslGate>> {
+            Some(Box::new(Preempted))
+        }
+
+        fn parse(&self, _: Bytes) -> Result<Request, Outcome> {
+            unreachable!("the gate takes every frame")
+        }
+
+        fn run(&self, _: Request, _: &Arc<ConnectionInfo>) -> Outcome {
+            unreachable!("the gate takes every frame")
+        }
+    }
+
+    impl SaslGate for Preempted {
+        fn catch_up(&mut self, _: &mut Arc<ConnectionInfo>) -> Result<(), CloseReason> {
+            Ok(())
+        }
+
+        fn frame_max(&self, of_requests: usize) -> usize {
+            of_requests
+        }
+
+        fn poll_overdue(&mut self, _: &mut Context<'_>) -> Poll<CloseReason> {
+            std::thread::sleep(2 * Duration::from_millis(THROTTLE_MS.into()));
+            Poll::Pending
+        }
+
+        fn admit(&mut self, connection: &Arc<ConnectionInfo>, frame: Bytes) -> Result<Request, Outcome> {
+            connection.mute(THROTTLE_MS.into());
+            Err(Outcome::Answer(vec![Segment::Bytes(frame)]))
+        }
+    }
+
+    #[tokio::test]
+    async fn a_throttle_that_expires_during_a_poll_does_not_stall_the_connection() {
+        let sockets = Sockets::new(None);
+        let parts = Parts {
+            service: Arc::new(Preempted),
+            metrics: Arc::default(),
+            settings: Settings {
+                frame_max: 1024,
+                timeouts: Timeouts {
+                    first_request: None,
+                    idle: None,
+                    write: None,
+                },
+                pipelining_window: Duration::ZERO,
+                slow_write: Duration::ZERO,
+            },
+            budget: Arc::new(ByteBudget::new(None)),
+            queue: RequestQueue::new(1),
+            end_log: Arc::default(),
+            sockets: sockets.clone(),
+        };
+        let (phase, watched) = watch::channel(Phase::Serving);
+        let (processor, thread) = start(0, parts, watched).unwrap();
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        hand_over(
+            std::slice::from_ref(&processor),
+            connected_to(&listener, &sockets),
+        )
+        .await;
+
+        let (mut client, _) = listener.accept().unwrap();
+        client.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+        let payloads = [[1; 16], [2; 16], [3; 16], [4; 16]];
+        let frames = payloads.map(|payload| [&16u32.to_be_bytes()[..], &payload].concat());
+        client.write_all(&frames.concat()).unwrap();
+        for payload in payloads {
+            let mut echo = [0; 16];
+            client.read_exact(&mut echo).unwrap();
+            assert_eq!(echo, payload);
+        }
+        phase.send_replace(Phase::Closed);
+        thread.join().unwrap();
     }
 }

@@ -186,14 +186,24 @@ impl ConnectionInfo {
         }
     }
 
-    /// For how long nothing is to be read from it.
+    /// The remaining throttle time. An expired throttle counts until [`Self::unmute_if_expired`]: otherwise it could end
+    /// after a poll has skipped the read, and before that poll sets its timer.
     pub(crate) fn muted(&self) -> Option<Duration> {
         match self.muted_until_ms.load(Ordering::Relaxed) {
             0 => None,
-            until => u64::try_from(until - steady_ms())
-                .ok()
-                .filter(|ms| *ms > 0)
-                .map(Duration::from_millis),
+            until => Some(Duration::from_millis(
+                u64::try_from(until - steady_ms()).unwrap_or(0),
+            )),
+        }
+    }
+
+    pub(crate) fn unmute_if_expired(&self) {
+        let until = self.muted_until_ms.load(Ordering::Relaxed);
+        if until != 0 && until <= steady_ms() {
+            // Fails if a request handler has just extended the throttle.
+            let _ = self
+                .muted_until_ms
+                .compare_exchange(until, 0, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
 }
