@@ -73,6 +73,16 @@ impl ColdReads {
         queue: &RequestQueue,
         context: &mut Context<'_>,
     ) -> Poll<usize> {
+        self.poll_probed(range, queue, context, is_resident)
+    }
+
+    fn poll_probed(
+        &mut self,
+        range: &FileRange,
+        queue: &RequestQueue,
+        context: &mut Context<'_>,
+        is_resident: impl Fn(BorrowedFd<'_>, u64, usize) -> bool,
+    ) -> Poll<usize> {
         if let Some(reading) = &mut self.reading {
             // A reader that failed or was dropped is no matter: sending will meet the error itself.
             let _ = ready!(Pin::new(reading).poll(context));
@@ -135,6 +145,8 @@ impl Warm {
 }
 
 /// Whether the pages of a range are in the page cache, by samples. Where the kernel cannot tell, they are taken to be.
+///
+/// A probe starts the read of a missing page, and succeeds if a fast disk completes that read during the call.
 fn is_resident(file: BorrowedFd<'_>, position: u64, length: usize) -> bool {
     let last = length.saturating_sub(1);
     let probes = (0..last).step_by(PROBE_STRIDE).chain([last]);
@@ -181,7 +193,7 @@ fn read_through(range: &FileRange) {
 mod tests {
     use std::fs::File;
     use std::io;
-    use std::os::fd::AsFd;
+    use std::os::fd::{AsFd, AsRawFd};
     use std::os::unix::fs::FileExt;
 
     use super::super::request_queue::RequestHandlers;
@@ -202,17 +214,45 @@ mod tests {
 
     /// A file whose pages were dropped from the cache, where the file system of the test allows that.
     fn cold_file(length: usize) -> Option<FileRange> {
-        let file = tempfile::tempfile_in("/var/tmp").ok()?;
+        let file = tempfile::tempfile_in("/var/tmp").unwrap();
         file.write_all_at(&vec![7; length], 0).unwrap();
         file.sync_all().unwrap();
         platform::current().evict(file.as_fd(), 0).unwrap();
-        // A probe starts a read of its page, so this one stays away from what the test looks at.
-        let cold = !is_resident(file.as_fd(), (length - WINDOW) as u64, WINDOW);
-        cold.then(|| FileRange {
-            source: Arc::new(Plain(file)),
-            position: 0,
-            length,
-        })
+        if cached_pages(file.as_fd(), 0, length).contains(&true) {
+            let why = "this file system does not drop pages on request";
+            assert!(std::env::var_os("CI").is_none(), "{why}");
+            eprintln!("skipped: {why}");
+            return None;
+        }
+        Some(plain(file, 0, length))
+    }
+
+    /// Which pages of a range are in the page cache. Unlike a probe, this reads none of them.
+    #[expect(unsafe_code, reason = "no crate offers `mincore` safely")]
+    fn cached_pages(file: BorrowedFd<'_>, position: u64, length: usize) -> Vec<bool> {
+        let (file, position) = (file.as_raw_fd(), position.try_into().unwrap());
+        // SAFETY: the mapping is never dereferenced, and `pages` has a byte for each of its pages.
+        unsafe {
+            let page_size = usize::try_from(libc::sysconf(libc::_SC_PAGESIZE)).unwrap();
+            let mut pages = vec![0u8; length.div_ceil(page_size)];
+            let anywhere = std::ptr::null_mut();
+            let map = libc::mmap(
+                anywhere,
+                length,
+                libc::PROT_READ,
+                libc::MAP_SHARED,
+                file,
+                position,
+            );
+            assert_ne!(map, libc::MAP_FAILED);
+            assert_eq!(libc::mincore(map, length, pages.as_mut_ptr().cast()), 0);
+            libc::munmap(map, length);
+            pages.iter().map(|page| page & 1 == 1).collect()
+        }
+    }
+
+    fn is_cached(file: BorrowedFd<'_>, position: u64, length: usize) -> bool {
+        !cached_pages(file, position, length).contains(&false)
     }
 
     #[test]
@@ -234,25 +274,38 @@ mod tests {
         assert!(matches!(&frame[1..], [Segment::File(_), Segment::File(_)]));
     }
 
+    #[test]
+    fn a_probe_detects_evicted_pages() {
+        let Some(range) = cold_file(WINDOW) else { return };
+        let file = range.source.descriptor().unwrap();
+        // One probe may lose the race against the read that it starts.
+        testkit::wait_until(|| {
+            platform::current().evict(file, 0).unwrap();
+            !is_resident(file, 0, WINDOW)
+        });
+        read_through(&range);
+        assert!(is_resident(file, 0, WINDOW));
+    }
+
     #[tokio::test]
     async fn a_cold_range_is_read_by_a_request_handler_before_it_is_sent() {
         let Some(range) = cold_file(6 * WINDOW) else {
-            let why = "this file system does not drop pages on request";
-            assert!(std::env::var_os("CI").is_none(), "{why}");
-            eprintln!("skipped: {why}");
             return;
         };
         let queue = RequestQueue::new(1);
         let mut cold = ColdReads::default();
-        let first = cold.poll_resident(&range, &queue, &mut Context::from_waker(std::task::Waker::noop()));
-        assert_eq!(first, Poll::Pending);
+        let mut poll = |context: &mut Context<'_>| cold.poll_probed(&range, &queue, context, is_cached);
+        assert_eq!(
+            poll(&mut Context::from_waker(std::task::Waker::noop())),
+            Poll::Pending
+        );
         // Started only now: a running handler could finish the read before the first poll returns.
         let handlers = RequestHandlers::start(queue.clone(), 1, &Arc::default()).unwrap();
-        std::future::poll_fn(|context| cold.poll_resident(&range, &queue, context)).await;
+        assert_eq!(std::future::poll_fn(poll).await, WINDOW);
         let file = range.source.descriptor().unwrap();
-        assert!(is_resident(file, 0, WINDOW));
+        assert!(is_cached(file, 0, WINDOW));
         // However far the kernel reads ahead here.
-        assert!(!is_resident(file, 2 * WINDOW as u64 + READ_AHEAD, WINDOW));
+        assert!(!cached_pages(file, 2 * WINDOW as u64 + READ_AHEAD, WINDOW).contains(&true));
         handlers.stop(std::time::Instant::now() + std::time::Duration::from_secs(60));
     }
 
