@@ -191,7 +191,10 @@ impl Connection {
 
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<End> {
         let now = Instant::now();
-        self.info.unmute_if_expired();
+        if self.info.muted().is_some() {
+            self.deadlines.throttled(now);
+            self.info.unmute_if_expired();
+        }
         if let Err(end) = self.work(context, now) {
             return Poll::Ready(end);
         }

@@ -127,6 +127,12 @@ impl Deadlines {
         self.starved = None;
     }
 
+    /// The connection has been throttled until now. That time is neither idle nor spent waiting for memory.
+    pub(super) fn throttled(&mut self, now: Instant) {
+        self.active = now;
+        self.starved = None;
+    }
+
     /// The socket took what it could of the answers.
     pub(super) fn sending(&mut self, queue: &SendQueue, now: Instant) {
         if queue.is_empty() {
@@ -317,6 +323,17 @@ mod tests {
         assert!(deadlines.overdue(late, IDLE).is_none());
         deadlines.fed();
         assert!(deadlines.overdue(late, BEGUN).is_none());
+    }
+
+    #[tokio::test]
+    async fn a_throttle_ends_the_wait_for_memory() {
+        let start = Instant::now();
+        let mut deadlines = deadlines(start);
+        deadlines.request_received(start);
+        deadlines.starved(start);
+        deadlines.throttled(start);
+        assert!(deadlines.overdue(start + STARVED_MAX, BEGUN).is_none());
+        assert_eq!(deadlines.next(start, BUSY), start + FAR);
     }
 
     #[tokio::test]

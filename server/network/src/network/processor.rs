@@ -288,6 +288,7 @@ mod tests {
 
     use broker_config::{ANONYMOUS, ListenerUse, NodeConfig};
     use bytes::Bytes;
+    use testkit::framed;
     use wire::Segment;
 
     use super::*;
@@ -355,18 +356,21 @@ mod tests {
         assert_eq!(loads(), [1, 4], "it keeps up again");
     }
 
-    const THROTTLE_MS: u16 = 20;
+    /// Echoes each frame and throttles its sender.
+    #[derive(Clone, Copy)]
+    struct Throttling {
+        throttle_ms: i32,
+        /// How long each poll is held up between its reads and its timer, as if the thread were preempted.
+        pause_ms: u64,
+    }
 
-    /// Echoes each frame and throttles its sender. Then it holds up the connection's poll until that throttle has expired.
-    struct Preempted;
-
-    impl Service for Preempted {
+    impl Service for Throttling {
         fn connection_delay(&self, _: IpAddr) -> Option<Duration> {
             Some(Duration::ZERO)
         }
 
         fn gate(&self, _: &ConnectionInfo) -> Option<Box<dyn SaslGate>> {
-            Some(Box::new(Preempted))
+            Some(Box::new(*self))
         }
 
         fn parse(&self, _: Bytes) -> Result<Request, Outcome> {
@@ -378,7 +382,7 @@ mod tests {
         }
     }
 
-    impl SaslGate for Preempted {
+    impl SaslGate for Throttling {
         fn catch_up(&mut self, _: &mut Arc<ConnectionInfo>) -> Result<(), CloseReason> {
             Ok(())
         }
@@ -388,57 +392,92 @@ mod tests {
         }
 
         fn poll_overdue(&mut self, _: &mut Context<'_>) -> Poll<CloseReason> {
-            std::thread::sleep(2 * Duration::from_millis(THROTTLE_MS.into()));
+            std::thread::sleep(Duration::from_millis(self.pause_ms));
             Poll::Pending
         }
 
         fn admit(&mut self, connection: &Arc<ConnectionInfo>, frame: Bytes) -> Result<Request, Outcome> {
-            connection.mute(THROTTLE_MS.into());
+            connection.mute(self.throttle_ms);
             Err(Outcome::Answer(vec![Segment::Bytes(frame)]))
+        }
+    }
+
+    /// A processor with one connection to [`Throttling`], which has sent a frame of 16 zeros. Its thread ends when this is dropped.
+    struct Throttled {
+        client: std::net::TcpStream,
+        _processor: (ProcessorHandle, watch::Sender<Phase>),
+    }
+
+    impl Throttled {
+        async fn start(service: Throttling, idle: Option<Duration>) -> Throttled {
+            let sockets = Sockets::new(None);
+            let parts = Parts {
+                service: Arc::new(service),
+                metrics: Arc::default(),
+                settings: Settings {
+                    frame_max: 1024,
+                    timeouts: Timeouts {
+                        first_request: None,
+                        idle,
+                        write: None,
+                    },
+                    pipelining_window: Duration::ZERO,
+                    slow_write: Duration::ZERO,
+                },
+                budget: Arc::new(ByteBudget::new(None)),
+                queue: RequestQueue::new(1),
+                end_log: Arc::default(),
+                sockets: sockets.clone(),
+            };
+            let (phase, watched) = watch::channel(Phase::Serving);
+            let (processor, _) = start(0, parts, watched).unwrap();
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let accepted = connected_to(&listener, &sockets);
+            let (mut client, _) = listener.accept().unwrap();
+            client.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+            client.write_all(&framed(&[0; 16])).unwrap();
+            hand_over(std::slice::from_ref(&processor), accepted).await;
+            Throttled {
+                client,
+                _processor: (processor, phase),
+            }
         }
     }
 
     #[tokio::test]
     async fn a_throttle_that_expires_during_a_poll_does_not_stall_the_connection() {
-        let sockets = Sockets::new(None);
-        let parts = Parts {
-            service: Arc::new(Preempted),
-            metrics: Arc::default(),
-            settings: Settings {
-                frame_max: 1024,
-                timeouts: Timeouts {
-                    first_request: None,
-                    idle: None,
-                    write: None,
-                },
-                pipelining_window: Duration::ZERO,
-                slow_write: Duration::ZERO,
-            },
-            budget: Arc::new(ByteBudget::new(None)),
-            queue: RequestQueue::new(1),
-            end_log: Arc::default(),
-            sockets: sockets.clone(),
+        let service = Throttling {
+            throttle_ms: 20,
+            pause_ms: 40,
         };
-        let (phase, watched) = watch::channel(Phase::Serving);
-        let (processor, thread) = start(0, parts, watched).unwrap();
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        hand_over(
-            std::slice::from_ref(&processor),
-            connected_to(&listener, &sockets),
-        )
-        .await;
-
-        let (mut client, _) = listener.accept().unwrap();
-        client.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
-        let payloads = [[1; 16], [2; 16], [3; 16], [4; 16]];
-        let frames = payloads.map(|payload| [&16u32.to_be_bytes()[..], &payload].concat());
-        client.write_all(&frames.concat()).unwrap();
+        let mut connection = Throttled::start(service, None).await;
+        let payloads = [[0; 16], [1; 16], [2; 16], [3; 16]];
+        connection
+            .client
+            .write_all(
+                &payloads[1..]
+                    .iter()
+                    .flat_map(|it| framed(it))
+                    .collect::<Vec<u8>>(),
+            )
+            .unwrap();
         for payload in payloads {
-            let mut echo = [0; 16];
-            client.read_exact(&mut echo).unwrap();
+            let mut echo = [9; 16];
+            connection.client.read_exact(&mut echo).unwrap();
             assert_eq!(echo, payload);
         }
-        phase.send_replace(Phase::Closed);
-        thread.join().unwrap();
+    }
+
+    #[tokio::test]
+    async fn the_idle_timeout_starts_at_the_end_of_a_throttle() {
+        let service = Throttling {
+            throttle_ms: 600,
+            pause_ms: 0,
+        };
+        let began = Instant::now();
+        let mut connection = Throttled::start(service, Some(Duration::from_millis(500))).await;
+        assert_eq!(connection.client.read_to_end(&mut Vec::new()).unwrap(), 16);
+        let closed_after = began.elapsed();
+        assert!(closed_after > Duration::from_secs(1), "{closed_after:?}");
     }
 }
