@@ -14,6 +14,7 @@ use storage::{Disk, RealDisk};
 use tempfile::TempDir;
 use testkit::{Client, PATIENCE};
 use tokio::sync::oneshot;
+use wire::api::ApiKey;
 use wire::messages::create_topics::{CreatableTopic, CreateTopicsRequest};
 use wire::messages::fetch::{FetchPartition, FetchRequest, FetchTopic};
 use wire::messages::heartbeat::{HeartbeatRequest, HeartbeatResponse};
@@ -631,9 +632,13 @@ fn a_connection_with_many_requests_takes_turns_with_the_others_of_its_thread() {
     let gate = GATE.lock();
     busy.append("gate1", 6);
     wait_for_starts("gate1", 1);
-    for _ in 0..500 {
-        first.beat("turns1");
-        second.beat("turns2");
+    for (client, name) in [(&mut first, "turns1"), (&mut second, "turns2")] {
+        let request = HeartbeatRequest {
+            group_id: name.into(),
+            ..HeartbeatRequest::default()
+        };
+        // One write: the congestion window could hold back the last of 500 small ones.
+        client.send_bytes(&testkit::frame(ApiKey::Heartbeat, 4, 2, &request).repeat(500));
     }
     drop(gate);
     wait_for_starts("turns", 1000);

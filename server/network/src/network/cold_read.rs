@@ -163,7 +163,7 @@ fn would_wait(file: BorrowedFd<'_>, offset: u64) -> bool {
 /// Has the disk begin with what a reader of a range will want next, and goes on without it.
 ///
 /// With no more: what the kernel would read ahead by itself, 8 MiB on some disks, is in the way of the syncs of whoever
-/// produces meanwhile.
+/// produces meanwhile. Linux may read less: it limits the advice to the disk's largest request or read-ahead.
 fn read_ahead(range: &FileRange) {
     if let Some(file) = range.source.descriptor() {
         let length = READ_AHEAD.saturating_add(range.length as u64);
@@ -195,6 +195,7 @@ mod tests {
     use std::io;
     use std::os::fd::{AsFd, AsRawFd};
     use std::os::unix::fs::FileExt;
+    use std::time::Duration;
 
     use super::super::request_queue::RequestHandlers;
     use super::*;
@@ -212,14 +213,20 @@ mod tests {
         }
     }
 
-    /// A file whose pages were dropped from the cache, where the file system of the test allows that.
+    /// A file whose pages were dropped from the cache, where the file system of the test allows that and has probes.
     fn cold_file(length: usize) -> Option<FileRange> {
         let file = tempfile::tempfile_in("/var/tmp").unwrap();
         file.write_all_at(&vec![7; length], 0).unwrap();
         file.sync_all().unwrap();
-        platform::current().evict(file.as_fd(), 0).unwrap();
-        if cached_pages(file.as_fd(), 0, length).contains(&true) {
-            let why = "this file system does not drop pages on request";
+        let has_probes = platform::current().read_cached(file.as_fd(), &mut [0], 0).is_ok();
+        // An eviction skips pages that the kernel is using at that moment.
+        let is_evicted = |_| {
+            platform::current().evict(file.as_fd(), 0).unwrap();
+            std::thread::sleep(Duration::from_millis(10));
+            !cached_pages(file.as_fd(), 0, length).contains(&true)
+        };
+        if !(has_probes && (0..500).any(is_evicted)) {
+            let why = "this file system does not evict or probe pages on request";
             assert!(std::env::var_os("CI").is_none(), "{why}");
             eprintln!("skipped: {why}");
             return None;
@@ -278,10 +285,14 @@ mod tests {
     fn a_probe_detects_evicted_pages() {
         let Some(range) = cold_file(WINDOW) else { return };
         let file = range.source.descriptor().unwrap();
+        let queue = RequestQueue::new(1);
+        let mut context = Context::from_waker(std::task::Waker::noop());
         // One probe may lose the race against the read that it starts.
         testkit::wait_until(|| {
             platform::current().evict(file, 0).unwrap();
-            !is_resident(file, 0, WINDOW)
+            ColdReads::default()
+                .poll_resident(&range, &queue, &mut context)
+                .is_pending()
         });
         read_through(&range);
         assert!(is_resident(file, 0, WINDOW));
@@ -306,7 +317,7 @@ mod tests {
         assert!(is_cached(file, 0, WINDOW));
         // However far the kernel reads ahead here.
         assert!(!cached_pages(file, 2 * WINDOW as u64 + READ_AHEAD, WINDOW).contains(&true));
-        handlers.stop(std::time::Instant::now() + std::time::Duration::from_secs(60));
+        handlers.stop(std::time::Instant::now() + Duration::from_secs(60));
     }
 
     fn plain(file: File, position: u64, length: usize) -> FileRange {

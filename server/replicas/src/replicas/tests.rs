@@ -775,8 +775,8 @@ fn a_deletion_waits_while_files_of_old_segments_are_removed() {
     let (sender, taken) = std::sync::mpsc::channel();
     let deleted = partition.clone();
     let deletion = std::thread::spawn(move || sender.send(deleted.take_log().is_some()).unwrap());
-    let waits = taken.recv_timeout(std::time::Duration::from_millis(50));
-    assert!(waits.is_err() && partition.is_gone());
+    testkit::wait_until(|| partition.is_gone());
+    assert!(taken.recv_timeout(std::time::Duration::from_millis(50)).is_err());
     drop(removing);
     assert!(taken.recv().unwrap());
     deletion.join().unwrap();

@@ -135,7 +135,6 @@ mod tests {
     #[test]
     fn what_is_due_is_done_in_order_and_what_was_taken_back_is_not() {
         let timers = Arc::new(Timers::default());
-        let thread = timers.start(&Arc::default()).unwrap();
         let (done, order) = channel();
         let entry = |name: &'static str| {
             let done = done.clone();
@@ -146,7 +145,11 @@ mod tests {
         let removed = timers.add(now + 20, AtStop::Wait, entry("removed"));
         timers.add(now + 20, AtStop::Wait, entry("early"));
         timers.remove(removed);
+        // Started only now: it could fire an entry before its removal.
+        let thread = timers.start(&Arc::default()).unwrap();
         assert_eq!([order.recv().unwrap(), order.recv().unwrap()], ["early", "late"]);
+        timers.add(steady_ms() + 20, AtStop::Wait, entry("added while running"));
+        assert_eq!(order.recv().unwrap(), "added while running");
         timers.add(now + 1_000_000, AtStop::Wait, entry("never"));
         timers.add(now + 1_000_000, AtStop::Do, entry("at the stop"));
         timers.begin_stop();
