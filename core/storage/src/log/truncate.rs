@@ -1,5 +1,6 @@
 //! Cutting a log at its end (rules 32, 70, 73). Rare, and done on no network thread: everything is synced on the way,
-//! newest first, so that a crash in the middle leaves a shorter log and never one with a hole.
+//! newest first, so that a crash in the middle leaves a shorter log and never one with a hole. A restart at the log end offset
+//! goes oldest first instead, and keeps that offset.
 //!
 //! Where room or descriptors are lacking on the way, the rest is done before anything is appended.
 
@@ -11,7 +12,7 @@ use planted::Plant;
 
 use super::recovery::remove_segments;
 use super::remote::{RemoteRange, RemoteState};
-use super::replay::{Rebuild, Replay, drop_snapshots_above};
+use super::replay::{Rebuild, Replay, drop_snapshots, drop_snapshots_above};
 use super::{Log, ReadError};
 use crate::producers::Producers;
 use crate::segment::{Checksums, RecoverHow, Segment, SegmentFiles};
@@ -304,27 +305,25 @@ impl Log {
         self.durability.truncated(offset);
         self.remove_resume_points()?;
         // Those too that left the log and still have their files: the new segment may take their names.
-        let mut gone: Vec<_> = self
-            .retired
-            .iter()
-            .map(|retired| Arc::clone(&retired.segment))
-            .collect();
-        gone.extend(self.view.segments.iter().cloned());
-        remove_segments(&gone)?;
-        drop_snapshots_above(&*disk, &self.place.dir, Offset::NONE)?;
+        let retired = self.retired.iter().map(|retired| &retired.segment);
+        let gone: Vec<_> = retired.chain(self.view.segments.iter()).cloned().collect();
         let mut epochs = (*self.view.epochs).clone();
         epochs.clear();
         for epoch in state.epochs.iter().filter(|it| it.start_offset < offset) {
             epochs.note(epoch.leader_epoch, epoch.start_offset);
         }
-        // Before the segment: without one, recovery drops both.
-        if snapshot_offset.is_some() {
-            disk.replace(&SegmentFiles::new(&self.dir, offset).snapshot(), &state.producers)?;
-        }
-        epochs.store(&*disk)?;
-        let segment = Segment::create(&disk, &self.dir, offset, self.config.index_limits(), now_ms)?;
-        segment.log_file()?.sync_data()?;
-        disk.sync_dir(&self.place.dir)?;
+        let snapshot = snapshot_offset.map(|_| &state.producers[..]);
+        let segment = if (state.log_start_offset, self.view.log_end_offset) == (offset, offset) {
+            let segment = self.replace_segments_in_place(&gone, snapshot, now_ms)?;
+            epochs.store(&*disk)?;
+            segment
+        } else {
+            remove_segments(&gone)?;
+            // Before the segment: without one, recovery drops both.
+            self.replace_snapshots(offset, snapshot)?;
+            epochs.store(&*disk)?;
+            self.create_durably(offset, now_ms)?
+        };
         self.retired.clear();
         self.durability.begun_at(offset);
         *Arc::make_mut(&mut self.view.segments) = vec![Arc::new(segment)];
@@ -336,5 +335,41 @@ impl Log {
         self.durability.found_snapshot(snapshot_offset);
         (self.producers, self.snapshot_offset) = (producers, snapshot_offset);
         Ok(())
+    }
+
+    /// Replaces the segments with an empty one at the log end offset. That offset survives a crash at any step: a follower in
+    /// the ISR may be elected next, and would otherwise assign the removed offsets again.
+    fn replace_segments_in_place(
+        &self,
+        gone: &[Arc<Segment>],
+        snapshot: Option<&[u8]>,
+        now_ms: i64,
+    ) -> io::Result<Segment> {
+        let end = self.view.log_end_offset;
+        let mut below = gone.iter().filter(|it| it.base_offset() < end);
+        // While it remains, so do the uncommitted records that make a follower repeat the restart.
+        let newest = below.next_back();
+        below.try_for_each(|segment| segment.remove_files())?;
+        self.replace_snapshots(end, snapshot)?;
+        let segment = self.create_durably(end, now_ms)?;
+        newest.map_or(Ok(()), |segment| segment.remove_files())?;
+        Ok(segment)
+    }
+
+    /// Leaves only this snapshot of producers, or none. It is durable with the next sync of the directory.
+    fn replace_snapshots(&self, offset: Offset, snapshot: Option<&[u8]>) -> io::Result<()> {
+        let disk = &*self.place.disk;
+        if let Some(snapshot) = snapshot {
+            disk.replace(&SegmentFiles::new(&self.dir, offset).snapshot(), snapshot)?;
+        }
+        drop_snapshots(disk, &self.dir, |taken| snapshot.is_none() || taken != offset)
+    }
+
+    fn create_durably(&self, offset: Offset, now_ms: i64) -> io::Result<Segment> {
+        let disk = &self.place.disk;
+        let segment = Segment::create(disk, &self.dir, offset, self.config.index_limits(), now_ms)?;
+        segment.log_file()?.sync_data()?;
+        disk.sync_dir(&self.dir)?;
+        Ok(segment)
     }
 }

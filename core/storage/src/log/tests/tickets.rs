@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::path::Path;
 use std::sync::Arc;
 
-use model::{Offset, TopicPartition};
+use model::{Offset, ProducerId, TopicPartition};
 
 use super::support::*;
 use crate::checkpoint::OffsetMap;
@@ -146,7 +146,8 @@ fn checkpoint_end(dir: &LogDir, log: &Log) {
     dir.write_recovery_points(|| only(log.flushed_offset())).unwrap();
 }
 
-fn assert_crash_reports_no_loss(disk: &SimDisk, dir: LogDir, log: Log) {
+/// Returns the recovered log.
+fn assert_crash_reports_no_loss(disk: &SimDisk, dir: LogDir, log: Log) -> Log {
     let (place, config) = (log.place.clone(), log.config.clone());
     drop((log, dir));
     disk.crash();
@@ -162,10 +163,12 @@ fn assert_crash_reports_no_loss(disk: &SimDisk, dir: LogDir, log: Log) {
         log_start_offset: start,
         ..checkpoint_at(recovery_point.0, Shutdown::Unclean)
     };
-    let (log, _) = Log::open(place, checkpoint, config, NOW).unwrap();
+    let (log, report) = Log::open(place, checkpoint, config, NOW).unwrap();
     let end = log.log_end_offset();
     assert!(end >= high_watermark, "ends at {end}, below {high_watermark}");
     assert!(end >= recovery_point, "ends at {end}, below {recovery_point}");
+    assert!(report.missing.is_empty(), "{report:?}");
+    log
 }
 
 /// Cuts the power at each disk call of a truncation that is announced at an offset.
@@ -223,6 +226,92 @@ fn a_crash_in_a_full_truncation_after_retention_reports_no_loss() {
     crash_at_each_step(prepare, Offset(4), |log, ticket| {
         log.restart_at(ticket, Offset(50), NOW)
     });
+}
+
+/// Cuts the power at each disk call of a restart at the log end offset, and checks the recovered log.
+fn crash_in_restart_at_end(prepare: impl Fn(&SimDisk) -> Log, check: impl Fn(&Log)) {
+    for is_rolled in [false, true] {
+        for calls in 0.. {
+            let disk = SimDisk::new(calls);
+            let dir = open(&disk);
+            let mut log = prepare(&disk);
+            let end = log.log_end_offset();
+            if is_rolled {
+                log.roll_to(end, NOW).unwrap();
+            }
+            sync(&mut log);
+            checkpoint_end(&dir, &log);
+            let state = match log.log_start_offset() == end {
+                true => Some(log.end_without_transactions().unwrap()),
+                false => None,
+            };
+            let ticket = dir.begin_cut(None, || log.announce_restart(end));
+            let ticket = ticket.unwrap().unwrap();
+            disk.cut_power_after(calls);
+            let restarted = match state {
+                Some(state) => log.resume_at(ticket, &state, NOW),
+                None => log.restart_at(ticket, end, NOW),
+            };
+            let mut log = assert_crash_reports_no_loss(&disk, dir, log);
+            assert_eq!(log.log_end_offset(), end, "after {calls} calls");
+            assert_eq!(contents(&log).len() as i64, end.0 - log.log_start_offset().0);
+            check(&log);
+            if restarted.is_ok() {
+                assert_eq!((log.log_start_offset(), log.segment_count()), (end, 1));
+                assert!(log.open_transactions().is_empty());
+                assert_eq!(append(&mut log, &batch(&["new"])).last_offset, end);
+                break;
+            }
+        }
+    }
+}
+
+/// Several segments, and an open transaction of producer 1 in the last batch.
+fn ending_in_a_transaction(disk: &SimDisk, start: i64) -> Log {
+    let mut log = filled(disk, 99);
+    append(&mut log, &transactional(1, 0, &["open"]));
+    assert!(log.segment_count() > 2 && log.set_log_start_offset(Offset(start)));
+    log
+}
+
+#[test]
+fn a_crash_in_a_restart_at_the_end_reuses_no_offset() {
+    // Its producers may be forgotten only with the last uncommitted record, which makes a follower repeat the restart.
+    crash_in_restart_at_end(
+        |disk| ending_in_a_transaction(disk, 4),
+        |log| assert_eq!(log.knows_sequence(ProducerId(1)), !contents(log).is_empty()),
+    );
+}
+
+#[test]
+fn a_crash_in_a_restart_after_committed_records_keeps_their_sequences() {
+    crash_in_restart_at_end(
+        |disk| ending_in_a_transaction(disk, 100),
+        |log| assert!(log.knows_sequence(ProducerId(1))),
+    );
+}
+
+#[test]
+fn a_restart_at_the_end_frees_space_before_it_needs_any() {
+    let disk = SimDisk::new(1);
+    let dir = open(&disk);
+    let mut log = ending_in_a_transaction(&disk, 100);
+    let state = log.end_without_transactions().unwrap();
+    let ticket = dir.begin_cut(None, || log.announce_restart(Offset(100)));
+    let ticket = ticket.unwrap().unwrap();
+    disk.set_faults(SimFaults {
+        capacity: 0,
+        ..SimFaults::default()
+    });
+    assert!(log.resume_at(ticket, &state, NOW).is_err());
+    assert_eq!(
+        files(&disk).iter().filter(|it| it.ends_with("00000.log")).count(),
+        0
+    );
+    disk.set_faults(SimFaults::default());
+    assert!(log.finish_full_truncation().unwrap());
+    assert_eq!((log.log_start_offset(), log.segment_count()), (Offset(100), 1));
+    assert!(log.knows_sequence(ProducerId(1)) && log.open_transactions().is_empty());
 }
 
 #[test]
