@@ -130,14 +130,16 @@ fn append(log: &mut dyn FollowerLog, sent: &FollowerPosition, data: PartitionDat
         age_ms,
         tier: data.tier.first().map(tier::marks),
     };
-    let mut appended = log.append(sent.asked(), &records, marks);
+    let (mut appended, mut start) = (log.append(sent.asked(), &records, marks), sent.log_start_offset);
     if let Err(FollowRefused::InsideOfBatch(base) | FollowRefused::Uncompared(base)) = appended
         && log.truncate(sent.asked(), Truncation::RestartAt(base)).is_ok()
     {
+        // The restart has lowered the checkpoint, so the deleted records of that batch would return after a crash.
+        start = start.min(base);
         appended = log.append((sent.following, base), &records, marks);
     }
     match appended {
-        Ok(()) if marks.log_start_offset > sent.log_start_offset => Applied::StartAdvanced,
+        Ok(()) if marks.log_start_offset > start => Applied::StartAdvanced,
         Ok(()) if lacks_room => Applied::Delayed,
         Ok(()) if records.is_empty() => Applied::Unchanged,
         Ok(()) | Err(FollowRefused::Overtaken) => Applied::Changed,
@@ -184,5 +186,61 @@ mod tests {
         };
         let counted: Vec<_> = matching_parts(&response).map(|(key, _)| key).collect();
         assert_eq!(counted, [(Uuid([9; 16]), 0)]);
+    }
+
+    /// An empty log at offset 15, inside the leader's batch that starts at 10.
+    struct InsideOfBatch;
+
+    impl FollowerLog for InsideOfBatch {
+        fn append(
+            &mut self,
+            asked: (Following, Offset),
+            _: &Bytes,
+            _: LeadersMarks,
+        ) -> Result<(), FollowRefused> {
+            match asked.1 {
+                Offset(10) => Ok(()),
+                _ => Err(FollowRefused::InsideOfBatch(Offset(10))),
+            }
+        }
+
+        fn diverges_at(&self, _: EpochEnd) -> Option<Offset> {
+            None
+        }
+
+        fn truncate(&mut self, _: (Following, Offset), truncation: Truncation) -> Result<(), CutRefused> {
+            assert_eq!(truncation, Truncation::RestartAt(Offset(10)));
+            Ok(())
+        }
+
+        fn lacks_room(&self) -> bool {
+            false
+        }
+
+        fn report(&mut self, _: Following, problem: Problem) {
+            panic!("{problem:?}");
+        }
+    }
+
+    #[test]
+    fn the_log_start_offset_is_checkpointed_again_after_a_restart_has_lowered_it() {
+        let start = Offset(15);
+        let sent = FollowerPosition {
+            following: Following {
+                leader: model::BrokerId(1),
+                leader_epoch: LeaderEpoch(0),
+            },
+            log_end_offset: start,
+            last_epoch: None,
+            counted_end: start,
+            last_counted_epoch: None,
+            log_start_offset: start,
+            high_watermark: start,
+        };
+        let data = PartitionData {
+            log_start_offset: start.0,
+            ..PartitionData::default()
+        };
+        assert_eq!(apply(&mut InsideOfBatch, &sent, data, 0), Applied::StartAdvanced);
     }
 }
