@@ -41,6 +41,10 @@ pub(super) fn remove_segments(segments: &[Arc<Segment>]) -> io::Result<()> {
         .try_for_each(|segment| segment.remove_files())
 }
 
+fn missing_start(start: Offset, base: Offset) -> String {
+    format!("the log start offset was {start}, but the first segment starts at offset {base}")
+}
+
 /// A folder on its way to being a log.
 pub(super) struct Opening {
     place: LogPlace,
@@ -418,9 +422,7 @@ impl Opening {
             && !self.may_have_gaps(base)
             && self.config.tier.is_none()
         {
-            self.report.missing.push(format!(
-                "the log start offset was {start}, but the first segment starts at offset {base}"
-            ));
+            self.report.missing.push(missing_start(start, base));
         }
     }
 
@@ -434,7 +436,8 @@ impl Opening {
             epoch.start_offset.max(checkpoint.log_start_offset),
             first.base_offset(),
         );
-        let is_missing = start < base && !self.may_have_gaps(base) && self.config.tier.is_none();
+        // Compaction keeps the first base offset.
+        let is_missing = start < base && self.config.tier.is_none();
         // Recovery ends the log at a gap among the segments that it reads.
         if is_missing && can_hold(start, base) && base < checkpoint.recovery_point {
             let disk = &self.place.disk;
@@ -447,6 +450,10 @@ impl Opening {
             }
             self.segments
                 .insert(0, Arc::new(Segment::existing(disk, &self.dir, start, false)?));
+            if self.may_have_gaps(base) {
+                // From here on it looks like compaction, so nothing else reports it.
+                self.report.missing.push(missing_start(start, base));
+            }
         }
         Ok(())
     }

@@ -102,7 +102,7 @@ fn the_placeholder_of_a_missing_first_segment_does_not_end_a_later_recovery() {
     let disk = SimDisk::new(1);
     let names = closed(&disk);
     disk.remove_file(&Path::new("/data/t-0").join(&names[0])).unwrap();
-    for recovery_point in [40, 40, 0] {
+    for (recovery_point, compacted_upto) in [(40, 0), (40, 30), (40, 0), (0, 0)] {
         let inspected = Inspected {
             topic_id: None,
             is_synced: false,
@@ -113,9 +113,17 @@ fn the_placeholder_of_a_missing_first_segment_does_not_end_a_later_recovery() {
             journal: &Default::default(),
             committed: Offset(40),
         };
-        let checkpoint = checkpoint_at(recovery_point, Shutdown::Unclean);
-        let (log, _) =
+        let checkpoint = LogCheckpoint {
+            compacted_upto: Offset(compacted_upto),
+            ..checkpoint_at(recovery_point, Shutdown::Unclean)
+        };
+        let (log, report) =
             Log::open_inspected(place(&disk), inspected, checkpoint, small().into(), known, NOW).unwrap();
+        assert_eq!(
+            report.missing.len(),
+            usize::from(recovery_point > 0),
+            "{report:?}"
+        );
         assert_eq!(
             (log.log_start_offset() == Offset::ZERO, log.log_end_offset()),
             (recovery_point > 0, Offset(40))
