@@ -30,6 +30,8 @@ pub struct AnnouncedCut {
     pub(crate) checkpoint_limit: Arc<Offset>,
     /// Whether every segment may be deleted. The limit is then the start of the log.
     pub(crate) is_full: bool,
+    /// Whether the log restarts at its end. A crash may then leave compacted segments, whose gaps the cleaner's checkpoint excuses.
+    pub(crate) keeps_end: bool,
     pub(crate) unsynced: Option<Unsynced>,
 }
 
@@ -64,9 +66,13 @@ impl Log {
     /// The same before the log restarts at `offset`. It reads no segment, and keeps a log start inside a batch.
     pub fn announce_restart(&mut self, offset: Offset) -> io::Result<AnnouncedCut> {
         self.prepare_cut()?;
+        let keeps_end = offset == self.view.log_end_offset;
         // A crash may leave a tiered log empty at its remote start, so no checkpoint may stay above that.
         let offset = self.view.earliest_offset().min(offset);
-        Ok(self.announce(offset, offset))
+        Ok(AnnouncedCut {
+            keeps_end,
+            ..self.announce(offset, offset)
+        })
     }
 
     fn prepare_cut(&mut self) -> io::Result<()> {
@@ -94,6 +100,7 @@ impl Log {
             offset,
             checkpoint_limit,
             is_full,
+            keeps_end: false,
             unsynced: self.dirty(),
         }
     }

@@ -14,7 +14,8 @@ use super::recovery::remove_segments;
 use super::remote::{RemoteRange, RemoteState};
 use super::replay::{Rebuild, Replay, drop_snapshots, drop_snapshots_above};
 use super::{Log, ReadError};
-use crate::producers::Producers;
+use crate::epochs::LeaderEpochs;
+use crate::producers::{Producers, encode_snapshot};
 use crate::segment::{Checksums, RecoverHow, Segment, SegmentFiles};
 use disk::Shortage;
 
@@ -301,7 +302,9 @@ impl Log {
     fn remove_everything(&mut self, state: &RemoteState, now_ms: i64) -> io::Result<()> {
         let (disk, offset) = (Arc::clone(&self.place.disk), state.offset);
         let producers = state.decode_producers(now_ms, self.config.producer_id_expiration_ms)?;
-        let snapshot_offset = (producers != Producers::default()).then_some(offset);
+        let keeps_end = (state.log_start_offset, self.view.log_end_offset) == (offset, offset);
+        let is_in_place = keeps_end && state.epochs.is_empty();
+        let snapshot_offset = (is_in_place || producers != Producers::default()).then_some(offset);
         self.durability.truncated(offset);
         self.remove_resume_points()?;
         // Those too that left the log and still have their files: the new segment may take their names.
@@ -312,15 +315,15 @@ impl Log {
         for epoch in state.epochs.iter().filter(|it| it.start_offset < offset) {
             epochs.note(epoch.leader_epoch, epoch.start_offset);
         }
-        let snapshot = snapshot_offset.map(|_| &state.producers[..]);
-        let segment = if (state.log_start_offset, self.view.log_end_offset) == (offset, offset) {
-            let segment = self.replace_segments_in_place(&gone, snapshot, now_ms)?;
-            epochs.store(&*disk)?;
-            segment
+        let segment = if is_in_place {
+            self.restart_in_place(&gone, &producers, &epochs, now_ms)?
         } else {
             remove_segments(&gone)?;
+            drop_snapshots_above(&*disk, &self.place.dir, Offset::NONE)?;
             // Before the segment: without one, recovery drops both.
-            self.replace_snapshots(offset, snapshot)?;
+            if snapshot_offset.is_some() {
+                disk.replace(&SegmentFiles::new(&self.dir, offset).snapshot(), &state.producers)?;
+            }
             epochs.store(&*disk)?;
             self.create_durably(offset, now_ms)?
         };
@@ -339,30 +342,27 @@ impl Log {
 
     /// Replaces the segments with an empty one at the log end offset. That offset survives a crash at any step: a follower in
     /// the ISR may be elected next, and would otherwise assign the removed offsets again.
-    fn replace_segments_in_place(
+    fn restart_in_place(
         &self,
         gone: &[Arc<Segment>],
-        snapshot: Option<&[u8]>,
+        producers: &Producers,
+        no_epochs: &LeaderEpochs,
         now_ms: i64,
     ) -> io::Result<Segment> {
-        let end = self.view.log_end_offset;
+        let (disk, end) = (&*self.place.disk, self.view.log_end_offset);
         let mut below = gone.iter().filter(|it| it.base_offset() < end);
-        // While it remains, so do the uncommitted records that make a follower repeat the restart.
-        let newest = below.next_back();
+        // The newest segment holds the end offset, and the uncommitted records that make a follower repeat the restart.
+        let is_newest_needed = self.view.log_start_offset < end || self.active().base_offset() < end;
+        let newest = is_newest_needed.then(|| below.next_back()).flatten();
         below.try_for_each(|segment| segment.remove_files())?;
-        self.replace_snapshots(end, snapshot)?;
+        // Recovery can rebuild both from the newest segment and the older snapshots, for as long as that segment remains.
+        let snapshot = encode_snapshot(&producers.known()).map_err(io::Error::other)?;
+        disk.replace(&SegmentFiles::new(&self.dir, end).snapshot(), &snapshot)?;
+        no_epochs.store(disk)?;
         let segment = self.create_durably(end, now_ms)?;
         newest.map_or(Ok(()), |segment| segment.remove_files())?;
+        drop_snapshots(disk, &self.dir, |taken| taken != end)?;
         Ok(segment)
-    }
-
-    /// Leaves only this snapshot of producers, or none. It is durable with the next sync of the directory.
-    fn replace_snapshots(&self, offset: Offset, snapshot: Option<&[u8]>) -> io::Result<()> {
-        let disk = &*self.place.disk;
-        if let Some(snapshot) = snapshot {
-            disk.replace(&SegmentFiles::new(&self.dir, offset).snapshot(), snapshot)?;
-        }
-        drop_snapshots(disk, &self.dir, |taken| snapshot.is_none() || taken != offset)
     }
 
     fn create_durably(&self, offset: Offset, now_ms: i64) -> io::Result<Segment> {

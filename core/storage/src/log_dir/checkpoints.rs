@@ -370,7 +370,15 @@ impl LogDir {
             return Ok(None);
         }
         let limit = *cut.checkpoint_limit;
-        self.lower_checkpoints(&OffsetMap::from([(cut.topic_partition.clone(), limit)]))?;
+        let (files, limits) = (
+            &self.checkpoint_files,
+            OffsetMap::from([(cut.topic_partition.clone(), limit)]),
+        );
+        for file in files.all() {
+            if !(cut.keeps_end && std::ptr::eq(file, &files.compacted)) {
+                file.lower(&*self.disk, &self.path, &limits)?;
+            }
+        }
         if cut.is_full && limit > Offset::ZERO {
             self.write_offset(&self.checkpoint_files.log_starts, &cut.topic_partition, limit)?;
         }

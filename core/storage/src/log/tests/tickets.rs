@@ -230,7 +230,7 @@ fn a_crash_in_a_full_truncation_after_retention_reports_no_loss() {
 
 /// Cuts the power at each disk call of a restart at the log end offset, and checks the recovered log.
 fn crash_in_restart_at_end(prepare: impl Fn(&SimDisk) -> Log, check: impl Fn(&Log)) {
-    for is_rolled in [false, true] {
+    for (is_rolled, is_checkpointed) in [(false, false), (false, true), (true, false), (true, true)] {
         for calls in 0.. {
             let disk = SimDisk::new(calls);
             let dir = open(&disk);
@@ -240,7 +240,9 @@ fn crash_in_restart_at_end(prepare: impl Fn(&SimDisk) -> Log, check: impl Fn(&Lo
                 log.roll_to(end, NOW).unwrap();
             }
             sync(&mut log);
-            checkpoint_end(&dir, &log);
+            if is_checkpointed {
+                checkpoint_end(&dir, &log);
+            }
             let state = match log.log_start_offset() == end {
                 true => Some(log.end_without_transactions().unwrap()),
                 false => None,
@@ -266,9 +268,11 @@ fn crash_in_restart_at_end(prepare: impl Fn(&SimDisk) -> Log, check: impl Fn(&Lo
     }
 }
 
-/// Several segments, and an open transaction of producer 1 in the last batch.
+/// Several segments. Producer 2 wrote the first batch, and producer 1 has an open transaction in the last.
 fn ending_in_a_transaction(disk: &SimDisk, start: i64) -> Log {
-    let mut log = filled(disk, 99);
+    let mut log = create(disk, small());
+    append(&mut log, &produced(2, 0, 0, &["first"]));
+    fill(&mut log, 98, "old");
     append(&mut log, &transactional(1, 0, &["open"]));
     assert!(log.segment_count() > 2 && log.set_log_start_offset(Offset(start)));
     log
@@ -279,7 +283,11 @@ fn a_crash_in_a_restart_at_the_end_reuses_no_offset() {
     // Its producers may be forgotten only with the last uncommitted record, which makes a follower repeat the restart.
     crash_in_restart_at_end(
         |disk| ending_in_a_transaction(disk, 4),
-        |log| assert_eq!(log.knows_sequence(ProducerId(1)), !contents(log).is_empty()),
+        |log| {
+            let has_records = !contents(log).is_empty();
+            assert_eq!(log.knows_sequence(ProducerId(1)), has_records);
+            assert_eq!(log.latest_epoch().is_some(), has_records);
+        },
     );
 }
 
@@ -287,7 +295,7 @@ fn a_crash_in_a_restart_at_the_end_reuses_no_offset() {
 fn a_crash_in_a_restart_after_committed_records_keeps_their_sequences() {
     crash_in_restart_at_end(
         |disk| ending_in_a_transaction(disk, 100),
-        |log| assert!(log.knows_sequence(ProducerId(1))),
+        |log| assert!(log.knows_sequence(ProducerId(1)) && log.knows_sequence(ProducerId(2))),
     );
 }
 
@@ -296,6 +304,7 @@ fn a_restart_at_the_end_frees_space_before_it_needs_any() {
     let disk = SimDisk::new(1);
     let dir = open(&disk);
     let mut log = ending_in_a_transaction(&disk, 100);
+    log.roll_to(Offset(100), NOW).unwrap();
     let state = log.end_without_transactions().unwrap();
     let ticket = dir.begin_cut(None, || log.announce_restart(Offset(100)));
     let ticket = ticket.unwrap().unwrap();
@@ -304,14 +313,24 @@ fn a_restart_at_the_end_frees_space_before_it_needs_any() {
         ..SimFaults::default()
     });
     assert!(log.resume_at(ticket, &state, NOW).is_err());
-    assert_eq!(
-        files(&disk).iter().filter(|it| it.ends_with("00000.log")).count(),
-        0
-    );
+    assert_eq!(files(&disk).iter().filter(|it| it.ends_with(".log")).count(), 1);
     disk.set_faults(SimFaults::default());
     assert!(log.finish_full_truncation().unwrap());
     assert_eq!((log.log_start_offset(), log.segment_count()), (Offset(100), 1));
     assert!(log.knows_sequence(ProducerId(1)) && log.open_transactions().is_empty());
+}
+
+#[test]
+fn a_restart_at_the_end_keeps_the_checkpoint_that_excuses_compacted_gaps() {
+    for (offset, expected) in [(100, 90), (99, 4), (101, 4)] {
+        let disk = SimDisk::new(1);
+        let dir = open(&disk);
+        let mut log = ending_in_a_transaction(&disk, 4);
+        dir.note_compacted(log.topic_partition(), Offset(90)).unwrap();
+        let ticket = dir.begin_cut(None, || log.announce_restart(Offset(offset)));
+        ticket.unwrap().unwrap();
+        assert_eq!(dir.compacted_upto(log.topic_partition()), Some(Offset(expected)));
+    }
 }
 
 #[test]
