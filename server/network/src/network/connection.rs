@@ -567,6 +567,8 @@ impl Connection {
 
     fn receive(&mut self, context: &mut Context<'_>, now: Instant) -> Result<Step, End> {
         if self.held_back.is_some() || !self.may_start(now) {
+            // It waits for its turn now, and not for memory.
+            self.deadlines.fed();
             return self.see_if_left(context);
         }
         let received = self.framed.received();
@@ -654,5 +656,38 @@ impl Pending for Submitted {
     fn poll(&mut self, context: &mut Context<'_>) -> Poll<Outcome> {
         let outcome = ready!(Pin::new(&mut self.0).poll(context));
         Poll::Ready(outcome.unwrap_or(Outcome::Close(CloseReason::Abandoned)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+    use std::task::Waker;
+    use std::time::Duration;
+
+    use super::super::processor::tests::connection_to;
+    use super::*;
+
+    #[tokio::test]
+    async fn a_connection_that_is_not_read_does_not_wait_for_memory() {
+        let pauses: [fn(&mut Connection); 2] = [
+            |it| it.info.mute(600_000),
+            |it| it.closing = Some(CloseReason::Abandoned),
+        ];
+        for pause in pauses {
+            let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+            let (mut connection, now) = (connection_to(&listener), Instant::now());
+            let activity = Activity {
+                has_begun: true,
+                ..connection.activity()
+            };
+            let overdue = |it: &Connection| it.deadlines.overdue(now + Duration::from_secs(60), activity);
+            connection.deadlines.starved(now);
+            assert!(matches!(overdue(&connection), Some(End::NoMemory)));
+            pause(&mut connection);
+            let step = connection.receive(&mut Context::from_waker(Waker::noop()), now);
+            assert!(matches!(step, Ok(Step::Blocked)));
+            assert!(overdue(&connection).is_none());
+        }
     }
 }

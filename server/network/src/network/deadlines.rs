@@ -122,15 +122,14 @@ impl Deadlines {
         self.starved.get_or_insert(now);
     }
 
-    /// There is memory to receive into.
+    /// There is memory to receive into, or none is needed.
     pub(super) fn fed(&mut self) {
         self.starved = None;
     }
 
-    /// The connection has been throttled until now. That time is neither idle nor spent waiting for memory.
+    /// The connection has been throttled until now. That time is not idle.
     pub(super) fn throttled(&mut self, now: Instant) {
         self.active = now;
-        self.starved = None;
     }
 
     /// The socket took what it could of the answers.
@@ -323,17 +322,6 @@ mod tests {
         assert!(deadlines.overdue(late, IDLE).is_none());
         deadlines.fed();
         assert!(deadlines.overdue(late, BEGUN).is_none());
-    }
-
-    #[tokio::test]
-    async fn a_throttle_ends_the_wait_for_memory() {
-        let start = Instant::now();
-        let mut deadlines = deadlines(start);
-        deadlines.request_received(start);
-        deadlines.starved(start);
-        deadlines.throttled(start);
-        assert!(deadlines.overdue(start + STARVED_MAX, BEGUN).is_none());
-        assert_eq!(deadlines.next(start, BUSY), start + FAR);
     }
 
     #[tokio::test]

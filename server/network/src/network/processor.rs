@@ -85,6 +85,19 @@ pub(super) struct Shared {
 }
 
 impl Shared {
+    fn new(parts: Parts) -> Shared {
+        Shared {
+            service: parts.service,
+            metrics: parts.metrics,
+            settings: parts.settings,
+            budget: parts.budget,
+            queue: parts.queue,
+            draining: Cell::new(false),
+            slow_until: Cell::new(None),
+            wakers: RefCell::default(),
+        }
+    }
+
     /// Whether the broker stops: nothing is started any more.
     pub(super) fn draining(&self) -> bool {
         self.draining.get()
@@ -210,18 +223,9 @@ async fn run(
     mut accepted: mpsc::Receiver<(Accepted<Registered>, Counted)>,
     mut phase: watch::Receiver<Phase>,
 ) {
-    let (end_log, sockets) = (parts.end_log, parts.sockets);
+    let (end_log, sockets) = (parts.end_log.clone(), parts.sockets.clone());
     let thread = parts.metrics.network_threads.register();
-    let shared = Rc::new(Shared {
-        service: parts.service,
-        metrics: parts.metrics,
-        settings: parts.settings,
-        budget: parts.budget,
-        queue: parts.queue,
-        draining: Cell::new(false),
-        slow_until: Cell::new(None),
-        wakers: RefCell::default(),
-    });
+    let shared = Rc::new(Shared::new(parts));
     let (mut connections, mut is_given_more) = (JoinSet::new(), true);
     let mut give_back = tokio::time::interval(GIVE_BACK_EVERY);
     loop {
@@ -279,7 +283,7 @@ async fn serve(accepted: Accepted<Registered>, shared: Rc<Shared>, end_log: Arc<
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use std::io::{Read as _, Write as _};
     use std::net::{IpAddr, TcpListener};
     use std::sync::OnceLock;
@@ -402,6 +406,40 @@ mod tests {
         }
     }
 
+    fn parts(service: Throttling, idle: Option<Duration>, sockets: &Arc<Sockets>) -> Parts {
+        Parts {
+            service: Arc::new(service),
+            metrics: Arc::default(),
+            settings: Settings {
+                frame_max: 1024,
+                timeouts: Timeouts {
+                    first_request: None,
+                    idle,
+                    write: None,
+                },
+                pipelining_window: Duration::ZERO,
+                slow_write: Duration::ZERO,
+            },
+            budget: Arc::new(ByteBudget::new(None)),
+            queue: RequestQueue::new(1),
+            end_log: Arc::default(),
+            sockets: sockets.clone(),
+        }
+    }
+
+    /// A connection that no task polls.
+    pub(crate) fn connection_to(listener: &TcpListener) -> Connection {
+        let sockets = Sockets::new(None);
+        let service = Throttling {
+            throttle_ms: 0,
+            pause_ms: 0,
+        };
+        let shared = Rc::new(Shared::new(parts(service, None, &sockets)));
+        let accepted = connected_to(listener, &sockets);
+        let framed = accepted.socket.open(shared.settings.frame_max).unwrap().unwrap();
+        Connection::new(accepted, framed, shared)
+    }
+
     /// A processor with one connection to [`Throttling`], which has sent a frame of 16 zeros. Its thread ends when this is dropped.
     struct Throttled {
         client: std::net::TcpStream,
@@ -411,24 +449,7 @@ mod tests {
     impl Throttled {
         async fn start(service: Throttling, idle: Option<Duration>) -> Throttled {
             let sockets = Sockets::new(None);
-            let parts = Parts {
-                service: Arc::new(service),
-                metrics: Arc::default(),
-                settings: Settings {
-                    frame_max: 1024,
-                    timeouts: Timeouts {
-                        first_request: None,
-                        idle,
-                        write: None,
-                    },
-                    pipelining_window: Duration::ZERO,
-                    slow_write: Duration::ZERO,
-                },
-                budget: Arc::new(ByteBudget::new(None)),
-                queue: RequestQueue::new(1),
-                end_log: Arc::default(),
-                sockets: sockets.clone(),
-            };
+            let parts = parts(service, idle, &sockets);
             let (phase, watched) = watch::channel(Phase::Serving);
             let (processor, _) = start(0, parts, watched).unwrap();
             let listener = TcpListener::bind("127.0.0.1:0").unwrap();
