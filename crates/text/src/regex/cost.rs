@@ -10,8 +10,8 @@ const BYTES_MAX: usize = 1 << 20;
 const NODE_BYTES: usize = 4;
 /// A short class such as `[^a]` takes many states in UTF-8.
 const CLASS_BYTES_MIN: usize = 32;
-/// The fixed cost of a look-around's own automaton.
-const LOOK_AROUND_BYTES: usize = 4 << 10;
+/// The fixed cost of the automaton that a look-around or an atomic group has to itself.
+const AUTOMATON_BYTES: usize = 4 << 10;
 /// The text does not bound iterations that match nothing, so this does: to fewer than 64.
 const EMPTY_ITERATION_BYTES: usize = BYTES_MAX / 64;
 /// A match keeps every group for every state, so more groups lower the limit.
@@ -85,7 +85,11 @@ impl Estimator {
                 // A look-behind can be compiled twice, in both directions.
                 let copies = if is_behind { 2 } else { 1 };
                 let child = self.cost(child, is_behind)?;
-                (LOOK_AROUND_BYTES + copies * child.bytes, true)
+                (AUTOMATON_BYTES + copies * child.bytes, true)
+            }
+            Expr::AtomicGroup(child) => {
+                let child = self.cost(child, is_behind)?;
+                (AUTOMATON_BYTES + child.bytes, child.can_be_empty)
             }
             Expr::Repeat { child, lo, hi, .. } => {
                 let mut child = self.cost(child, is_behind)?;

@@ -6,11 +6,13 @@
 mod classes;
 mod cost;
 mod escapes;
+mod loops;
 mod sets;
 mod translator;
 
 use fancy_regex::{Captures, Expr, Regex, RegexBuilder};
 
+pub use loops::with_backtracking_groups;
 pub use translator::translate;
 
 /// Whose syntax a pattern has.
@@ -74,6 +76,7 @@ impl Pattern {
         let pattern = translate(pattern, dialect, Alphabet::Unicode)?;
         let tree = Expr::parse_tree(&pattern).map_err(Error::of_engine)?;
         cost::check(&tree.expr)?;
+        let pattern = with_backtracking_groups(&pattern);
         let compile = |pattern: &str| {
             // The optimizer of 0.22 can duplicate a capturing group, which renumbers the later ones.
             let regex = RegexBuilder::new(pattern).optimize(false).build();

@@ -39,6 +39,19 @@ fn each_dialect_has_its_own_meaning() {
 }
 
 #[test]
+fn a_repeated_group_is_backtracked_into() {
+    for (pattern, text) in [
+        (r"(?:(?:http|https)?:\d+)(?<!0)", "https:1"),
+        (r"((?:a+?)?b+)(?=b)b", "aabb"),
+        (r"c?(?:(?:a{1,2}b??)*)c(?!b)c?", "abaac"),
+        (r"((?:a|ab){1,2}[)+]c+)\1", "ab)cab)c"),
+    ] {
+        assert_eq!(java(pattern).unwrap().matches(text), Ok(true), "{pattern}");
+    }
+    assert_eq!(java("((?:a|ab)?+c+)(?!x)").unwrap().matches("abc"), Ok(false));
+}
+
+#[test]
 fn java_folds_only_ascii_unless_asked() {
     assert_eq!(java("(?i)kafka").unwrap().matches("\u{212a}afka"), Ok(false));
 }
@@ -78,6 +91,7 @@ fn repetitions_count_towards_the_limit_in_every_construct() {
         "(?:()(?=a)){999999999}".to_owned(),
         "(?:()(?=a)){999999999,}".to_owned(),
         "(?=a{50000})".repeat(10),
+        (0..1000).map(|number| format!("(?>a+{number})")).collect(),
         r"(a{9999})(\1{9999})(\2{9999})(\3{9999})\4{9999}".to_owned(),
         r"(a|a)*(?:()(?=a?)){30000}\1b".to_owned(),
         r"(a|a)*(?:(?:\b){40}){40}b".to_owned(),
