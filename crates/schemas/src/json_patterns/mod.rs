@@ -1,6 +1,7 @@
 //! Chooses the engine for a JSON Schema's patterns. `jsonschema`'s default, `fancy-regex` with its optimizer, rewrites some
 //! patterns wrongly. So patterns use `regex` where it supports them, and otherwise `fancy-regex` without the optimizer.
 
+mod optimizer;
 mod size;
 
 use std::cell::Cell;
@@ -11,6 +12,7 @@ use fancy_regex::{Expr, Regex, RegexBuilder};
 use jsonschema::{Keyword, PatternOptions, ValidationError, ValidationOptions, Validator};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use text::regex::with_backtracking_groups;
 
 use size::Budget;
 
@@ -50,7 +52,7 @@ impl Limits {
     }
 
     fn backtracking(self, translated: &str) -> Result<Regex, String> {
-        RegexBuilder::new(translated)
+        RegexBuilder::new(&with_backtracking_groups(translated))
             .optimize(false)
             .backtrack_limit(self.backtracks)
             .delegate_size_limit(self.compiled_bytes)
@@ -101,6 +103,7 @@ impl Patterns {
                 let mut bytes = limits.compiled_bytes;
                 for pattern in &self.of_names {
                     bytes = bytes.min(budget.admit(pattern, limits)?.compiled_bytes);
+                    optimizer::check_key(pattern)?;
                 }
                 let engine = PatternOptions::fancy_regex().backtrack_limit(limits.backtracks);
                 options.with_pattern_options(engine.size_limit(bytes).dfa_size_limit(bytes))

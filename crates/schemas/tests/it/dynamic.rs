@@ -492,6 +492,7 @@ fn a_pattern_matches_the_same_values_whatever_other_patterns_the_schema_has() {
         (r"^(a)+b?(a)+(c)\3$", "aacc", "aaca"),
         (r"^(?=.*\d)(?!.*\s).{4,64}$", "abc1", "ab 1"),
         (r"\bb\b", "a b", "ab"),
+        (r"^((?:http|https)?:[)+\]]+)(?<!\+)$", "https:)", "https:a)"),
         ("^.{1,9000}$", "a", ""),
         ("^(?=.*a).{1,9000}$", "ba", "b"),
         (r"^\p{Alnum}+$", "a1", "a-"),
@@ -528,6 +529,29 @@ fn patterns_of_property_names_decide_what_is_additional() {
         write(&codec, &json!({valid: "b"})).unwrap();
         refused(write(&codec, &json!({valid: "ab"})), "does not match");
         refused(write(&codec, &json!({invalid: "b"})), "not allowed");
+    }
+}
+
+#[test]
+fn a_pattern_of_property_names_that_would_be_misread_is_rejected() {
+    let codec = |pattern: &str| {
+        rules(&json!({"patternProperties": {pattern: {}, "^(?!x-)z": {}}, "additionalProperties": false}))
+    };
+    for (pattern, name) in [
+        ("^(?:[a-z]+(?:-[a-z]+)?)+$", "a-b-c"),
+        (r"^(?:\w+\.?\w*)+$", "a.."),
+        (r"^(a)+b?(a)+(c)\3$", "aaca"),
+    ] {
+        refused(write(&codec(pattern), &json!({name: 1})), "is not supported");
+    }
+    for (pattern, valid, invalid) in [
+        ("^([a-z]+(?:-[a-z]+)?)+$", "a-b", "a-b-c"),
+        ("^(?:[a-z]+(?:-[a-z]+)*)+$", "a-b-c", "a-"),
+        (r"^\w+\.?\w*$", "a.", "a.."),
+        (r"^(a)+(c)\2$", "aacc", "aaca"),
+    ] {
+        write(&codec(pattern), &json!({valid: 1})).unwrap();
+        refused(write(&codec(pattern), &json!({invalid: 1})), "not allowed");
     }
 }
 

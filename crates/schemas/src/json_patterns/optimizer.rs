@@ -1,0 +1,79 @@
+//! Finds the patterns whose meaning the optimizer of `fancy-regex` changes. `jsonschema` always runs it on the keys of
+//! `patternProperties`, so such a key is rejected rather than matched wrongly.
+
+use fancy_regex::Expr;
+
+use super::parse;
+
+pub(super) fn check_key(pattern: &str) -> Result<(), String> {
+    let Some(tree) = parse(pattern) else {
+        return Ok(());
+    };
+    let contains = |is_found: fn(&Expr) -> bool| is_found(&tree) || tree.has_descendant(is_found);
+    let cause = if contains(is_merged_loop) {
+        "a loop such as `(?:a+(?:-a+)?)+`; repeat a capturing group instead"
+    } else if contains(|it| matches!(it, Expr::Backref { .. })) && contains(has_duplicated_group) {
+        "a back reference beside groups such as `(a)+-?(a)+`"
+    } else {
+        return Ok(());
+    };
+    Err(format!(
+        "the key \"{pattern}\" of `patternProperties` is not supported if any key needs backtracking: it has {cause}"
+    ))
+}
+
+/// What is left of nested repetitions, which the optimizer merges.
+fn repeated(mut tree: &Expr) -> Option<&Expr> {
+    let mut inner = None;
+    while let Expr::Repeat { child, .. } = tree {
+        (inner, tree) = (Some(&**child), child);
+    }
+    inner
+}
+
+/// The repeated part of `x+ y? x+`.
+fn around_optional(parts: &[Expr]) -> Option<&Expr> {
+    let [left, middle @ Expr::Repeat { .. }, right] = parts else {
+        return None;
+    };
+    repeated(left).filter(|it| is_optional(middle) && repeated(right) == Some(it))
+}
+
+fn is_optional(tree: &Expr) -> bool {
+    matches!(tree, Expr::Repeat { lo, child, .. } if *lo == 0 || is_optional(child))
+}
+
+/// `(?:x+(?:y x+)?)+` and `(?:x+ y? x*)+` become `x+(?:y x+)*` and `x+(?:y x*)*`, which match more.
+fn is_merged_loop(tree: &Expr) -> bool {
+    let Expr::Repeat { hi: usize::MAX, .. } = tree else {
+        return false;
+    };
+    let mut body = repeated(tree);
+    // `(x?)+` becomes `(x*)` first.
+    while let Some(Expr::Group(group)) = body {
+        body = repeated(group);
+    }
+    let Some(Expr::Concat(parts)) = body else {
+        return false;
+    };
+    match &parts[..] {
+        [first, ..] if is_optional(first) => false,
+        [first, tail @ Expr::Repeat { lo: 0, hi: 1, .. }]
+            if let Some(Expr::Concat(tail)) = repeated(tail) =>
+        {
+            matches!(&tail[..], [_, last] if repeated(last).is_some_and(|it| repeated(first) == Some(it)))
+        }
+        [.., last] => is_optional(last) && around_optional(parts).is_some(),
+        [] => false,
+    }
+}
+
+/// The optimizer writes the last part of `x+ y? x+` twice, which renumbers the groups after it.
+fn has_duplicated_group(tree: &Expr) -> bool {
+    let is_group = |it: &Expr| matches!(it, Expr::Group(_));
+    let Expr::Concat(parts) = tree else {
+        return false;
+    };
+    let mut edges = parts.windows(3).filter_map(around_optional);
+    edges.any(|it| is_group(it) || it.has_descendant(is_group))
+}
