@@ -186,6 +186,12 @@ impl Node {
         self.restart();
     }
 
+    /// The same, and from then on a slow write does not move the later ones to the request handlers, which may reorder them.
+    pub(crate) fn restart_with_inline_writes(&mut self) {
+        self.config.network.slow_write_ms = 600_000;
+        self.restart();
+    }
+
     /// The same, but its coordinators may still load.
     pub(crate) fn restart_loading(&mut self) {
         self.stop();

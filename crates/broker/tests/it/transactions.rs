@@ -620,11 +620,13 @@ fn a_transaction_without_a_marker_is_not_committed_with_the_next_one() {
 
 #[test]
 fn no_offset_is_stored_for_a_topic_that_is_deleted_during_the_commit() {
-    let (node, mut client, topic) = start_with(&[
+    let (mut node, _, topic) = start_with(&[
         ("add.partitions.to.txn.retry.backoff.max.ms", "60000"),
-        // So that the commit is read before the deletion is.
+        // With inline writes, the commit then begins before the deletion does.
         ("num.network.threads", "1"),
     ]);
+    node.restart_with_inline_writes();
+    let mut client = node.connect();
     let mut other = broker_with(&node, "elsewhere", &[]);
     let mut writer = Writer::new(&node, topic, "w");
     writer.topic = "elsewhere";
