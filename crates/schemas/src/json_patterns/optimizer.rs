@@ -9,10 +9,16 @@ pub(super) fn check_key(pattern: &str) -> Result<(), String> {
     let Some(tree) = parse(pattern) else {
         return Ok(());
     };
-    let contains = |is_found: fn(&Expr) -> bool| is_found(&tree) || tree.has_descendant(is_found);
+    let contains = |is_found: fn(&Expr) -> bool| tree.has_descendant_or_self(is_found);
     let cause = if contains(is_merged_loop) {
         "a loop such as `(?:a+(?:-a+)?)+`; repeat a capturing group instead"
-    } else if contains(|it| matches!(it, Expr::Backref { .. })) && contains(has_duplicated_group) {
+    } else if contains(|it| duplicates(it, |part| duplicates(part, |_| true))) {
+        // Each level would triple the pattern, after its size was checked.
+        "one sequence such as `a+-?a+` inside another"
+    } else if contains(|it| matches!(it, Expr::Backref { .. }))
+        && contains(|it| duplicates(it, |part| matches!(part, Expr::Group(_))))
+    {
+        // The later groups would be renumbered.
         "a back reference beside groups such as `(a)+-?(a)+`"
     } else {
         return Ok(());
@@ -43,6 +49,10 @@ fn is_optional(tree: &Expr) -> bool {
     matches!(tree, Expr::Repeat { lo, child, .. } if *lo == 0 || is_optional(child))
 }
 
+fn is_unbounded(tree: &Expr) -> bool {
+    matches!(tree, Expr::Repeat { hi, child, .. } if *hi == usize::MAX || is_unbounded(child))
+}
+
 /// `(?:x+(?:y x+)?)+` and `(?:x+ y? x*)+` become `x+(?:y x+)*` and `x+(?:y x*)*`, which match more.
 fn is_merged_loop(tree: &Expr) -> bool {
     let Expr::Repeat { hi: usize::MAX, .. } = tree else {
@@ -57,23 +67,27 @@ fn is_merged_loop(tree: &Expr) -> bool {
         return false;
     };
     match &parts[..] {
-        [first, ..] if is_optional(first) => false,
+        [first, ..] if is_optional(first) || !is_unbounded(first) => false,
         [first, tail @ Expr::Repeat { lo: 0, hi: 1, .. }]
             if let Some(Expr::Concat(tail)) = repeated(tail) =>
         {
-            matches!(&tail[..], [_, last] if repeated(last).is_some_and(|it| repeated(first) == Some(it)))
+            let last = match &tail[..] {
+                [_, last] => repeated(last),
+                // The optimizer can make two parts of these.
+                three => around_optional(three),
+            };
+            last == repeated(first)
         }
         [.., last] => is_optional(last) && around_optional(parts).is_some(),
         [] => false,
     }
 }
 
-/// The optimizer writes the last part of `x+ y? x+` twice, which renumbers the groups after it.
-fn has_duplicated_group(tree: &Expr) -> bool {
-    let is_group = |it: &Expr| matches!(it, Expr::Group(_));
+/// Whether `x` in some `x+ y? x+` has a certain part. The optimizer writes that `x` a third time.
+fn duplicates(tree: &Expr, is_part: fn(&Expr) -> bool) -> bool {
     let Expr::Concat(parts) = tree else {
         return false;
     };
     let mut edges = parts.windows(3).filter_map(around_optional);
-    edges.any(|it| is_group(it) || it.has_descendant(is_group))
+    edges.any(|it| it.has_descendant_or_self(is_part))
 }

@@ -541,12 +541,15 @@ fn a_pattern_of_property_names_that_would_be_misread_is_rejected() {
         ("^(?:[a-z]+(?:-[a-z]+)?)+$", "a-b-c"),
         (r"^(?:\w+\.?\w*)+$", "a.."),
         (r"^(a)+b?(a)+(c)\3$", "aaca"),
+        ("^(?:a+(?:a*-?a+)?)+$", "a-a-a"),
+        ("(?:a+b?a+)+c?(?:a+b?a+)+", "aaaa"),
     ] {
         refused(write(&codec(pattern), &json!({name: 1})), "is not supported");
     }
     for (pattern, valid, invalid) in [
         ("^([a-z]+(?:-[a-z]+)?)+$", "a-b", "a-b-c"),
         ("^(?:[a-z]+(?:-[a-z]+)*)+$", "a-b-c", "a-"),
+        ("^(?:[a-z]{2}(?:-[a-z]{2})?)+$", "en-gb", "en-gb-xx"),
         (r"^\w+\.?\w*$", "a.", "a.."),
         (r"^(a)+(c)\2$", "aacc", "aaca"),
     ] {
