@@ -1,6 +1,8 @@
 //! Finds the patterns whose meaning the optimizer of `fancy-regex` changes. `jsonschema` always runs it on the keys of
 //! `patternProperties`, so such a key is rejected rather than matched wrongly.
 
+use std::mem::discriminant;
+
 use fancy_regex::Expr;
 
 use super::parse;
@@ -37,12 +39,31 @@ fn repeated(mut tree: &Expr) -> Option<&Expr> {
     inner
 }
 
+/// Whether two trees are equal apart from their repetitions. The optimizer merges those before it compares.
+fn is_alike(left: &Expr, right: &Expr) -> bool {
+    let [left, right] = [left, right].map(|it| repeated(it).unwrap_or(it));
+    match left.children_iter().count() {
+        0 => left == right,
+        count => {
+            let mut pairs = left.children_iter().zip(right.children_iter());
+            discriminant(left) == discriminant(right)
+                && count == right.children_iter().count()
+                && pairs.all(|(left, right)| is_alike(left, right))
+        }
+    }
+}
+
+/// Whether both repeat the same thing.
+fn repeat_alike(left: &Expr, right: &Expr) -> bool {
+    matches!((left, right), (Expr::Repeat { .. }, Expr::Repeat { .. })) && is_alike(left, right)
+}
+
 /// The repeated part of `x+ y? x+`.
 fn around_optional(parts: &[Expr]) -> Option<&Expr> {
     let [left, middle @ Expr::Repeat { .. }, right] = parts else {
         return None;
     };
-    repeated(left).filter(|it| is_optional(middle) && repeated(right) == Some(it))
+    repeated(left).filter(|_| is_optional(middle) && repeat_alike(left, right))
 }
 
 fn is_optional(tree: &Expr) -> bool {
@@ -71,19 +92,16 @@ fn is_merged_loop(tree: &Expr) -> bool {
         [first, tail @ Expr::Repeat { lo: 0, hi: 1, .. }]
             if let Some(Expr::Concat(tail)) = repeated(tail) =>
         {
-            let last = match &tail[..] {
-                [_, last] => repeated(last),
-                // The optimizer can make two parts of these.
-                three => around_optional(three),
-            };
-            last == repeated(first)
+            // The optimizer replaces `x+ y? x+` with one or two parts.
+            let shrinks = tail.windows(3).any(|it| around_optional(it).is_some());
+            (tail.len() == 2 || shrinks) && tail.last().is_some_and(|last| repeat_alike(first, last))
         }
         [.., last] => is_optional(last) && around_optional(parts).is_some(),
         [] => false,
     }
 }
 
-/// Whether `x` in some `x+ y? x+` has a certain part. The optimizer writes that `x` a third time.
+/// Whether `x` in some `x+ y? x+` has a certain part. The optimizer can write that `x` a third time.
 fn duplicates(tree: &Expr, is_part: fn(&Expr) -> bool) -> bool {
     let Expr::Concat(parts) = tree else {
         return false;

@@ -543,6 +543,9 @@ fn a_pattern_of_property_names_that_would_be_misread_is_rejected() {
         (r"^(a)+b?(a)+(c)\3$", "aaca"),
         ("^(?:a+(?:a*-?a+)?)+$", "a-a-a"),
         ("(?:a+b?a+)+c?(?:a+b?a+)+", "aaaa"),
+        ("^(?:a+(?:b{1,2}-?b{1,2}a+)?)+$", "abbabba"),
+        ("^(?:(?:cd+)+(?:-(?:c(?:d+)+)+)?)+$", "cd-cd-cd"),
+        ("(?:a+b?a+d+)+c?(?:a+b?a+(?:d+)+)+", "aadaad"),
     ] {
         refused(write(&codec(pattern), &json!({name: 1})), "is not supported");
     }
