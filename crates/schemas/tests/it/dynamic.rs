@@ -555,6 +555,8 @@ fn a_pattern_of_property_names_that_would_be_misread_is_rejected() {
         ("^(?:[a-z]{2}(?:-[a-z]{2})?)+$", "en-gb", "en-gb-xx"),
         (r"^\w+\.?\w*$", "a.", "a.."),
         (r"^(a)+(c)\2$", "aacc", "aaca"),
+        // Keys lack our workaround for fancy-regex 0.22, which does not backtrack into this group. `jsonschema` uses 0.21.
+        (r"^(?:(?:http|https)?:\d+)(?<!0)$", "https:1", "https:0"),
     ] {
         write(&codec(pattern), &json!({valid: 1})).unwrap();
         refused(write(&codec(pattern), &json!({invalid: 1})), "not allowed");
